@@ -117,14 +117,7 @@ func simulate(t *testing.T, seed uint64, logger *slog.Logger) {
 	ok = ok && groups.AwaitStable()
 	silence()
 	ok = ok && groups.CheckFinalOffsets()
-	ok = ok && s.Within(30*time.Second, "everything is acknowledged", func() bool {
-		for _, l := range producers {
-			if l.Outstanding() != "" {
-				return false
-			}
-		}
-		return true
-	})
+	ok = ok && simulator.AwaitAcknowledged(s, producers)
 	ok = ok && s.Within(30*time.Second, "all is read", func() bool {
 		latest := observer.Ends()
 		for p, c := range consumers {

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
@@ -99,7 +100,7 @@ func (c *damagedCluster) writeUntil(stop <-chan struct{}, partition int32) {
 	defer w.Close()
 	rnd := c.Random(1000 + uint64(partition))
 	leader := partition + 1
-	for !simulator.IsClosed(stop) {
+	for !async.IsClosed(stop) {
 		if c.write(w, leader, partition) != nil {
 			leader = 1 + rnd.Int32N(3)
 		}

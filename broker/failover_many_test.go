@@ -121,7 +121,7 @@ func (c manyCluster) complete() bool {
 	})
 }
 
-// CreateTopic gives each partition a replica in each rack.
+// createTopic gives each partition a replica in each rack.
 func (c manyCluster) createTopic() {
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic = simulator.MainTopic

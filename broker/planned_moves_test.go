@@ -34,6 +34,7 @@ func TestPlannedMoves(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newPlannedCluster(t)
+				defer c.Report()
 				defer c.Close()
 				var producers []*hintProducer
 				var running sync.WaitGroup
@@ -68,7 +69,7 @@ func newPlannedCluster(t *testing.T) *plannedCluster {
 	c := &plannedCluster{simulator.New(t, simulator.Config{Brokers: 3, Seed: 1})}
 	c.Watched = simulator.MainPartitions()
 	c.StartNodes()
-	c.await(simulator.StartLimit, "all brokers run", func() bool { return c.Runs(1) && c.Runs(2) && c.Runs(3) })
+	c.AwaitBrokers()
 	w := c.NewWire()
 	defer w.Close()
 	if err := simulator.CreateSpreadTopic(w, simulator.MainTopic, 3, map[string]string{"min.insync.replicas": "2"}); err != nil {
@@ -81,12 +82,6 @@ func newPlannedCluster(t *testing.T) *plannedCluster {
 		}
 	}
 	return c
-}
-
-func (c *plannedCluster) await(limit time.Duration, what string, done func() bool) {
-	if !c.Within(limit, what, done) {
-		c.T.Errorf("not within %v: %s", limit, what)
-	}
 }
 
 func (c *plannedCluster) controller() int32 {
@@ -106,12 +101,12 @@ func (c *plannedCluster) ask(broker int32, req kmsg.Request, version int16) kmsg
 func (c *plannedCluster) restart(id int32) {
 	c.Nodes[id-1].Terminate()
 	c.Nodes[id-1].Restart()
-	c.await(simulator.StartLimit, "the broker runs again", func() bool { return c.Runs(id) })
+	c.Within(simulator.StartLimit, "the broker runs again", func() bool { return c.Runs(id) })
 	c.awaitPreferred()
 }
 
 func (c *plannedCluster) awaitPreferred() {
-	c.await(6*time.Second, "the preferred replicas lead", func() bool {
+	c.Within(6*time.Second, "the preferred replicas lead", func() bool {
 		for i := range int32(simulator.MainPartitionCount) {
 			if p, _ := c.Nodes[0].Broker().Parts().View.Snapshot().Partition(simulator.MainPartition(i)); p.Leader != p.Replicas[0] {
 				return false
@@ -130,7 +125,7 @@ func (c *plannedCluster) reassign(replicas ...[]int32) {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.Topics = append(req.Topics, topic)
 	c.ask(c.controller(), req, 0)
-	c.await(time.Second, "the partitions have moved", func() bool {
+	c.Within(time.Second, "the partitions have moved", func() bool {
 		p, _ := c.Nodes[0].Broker().Parts().View.Snapshot().Partition(simulator.MainPartition(0))
 		return p.Replicas[0] == replicas[0][0]
 	})
@@ -202,12 +197,13 @@ func (p *hintProducer) check(c *plannedCluster) {
 func TestFollowersLeaveSilentLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newPlannedCluster(t)
+		defer c.Report()
 		defer c.Close()
 		id := c.controller()%3 + 1
 		c.Nodes[id-1].PowerOff(c.Random(1))
 		time.Sleep(simulator.SessionTimeout + 2*time.Second)
 		c.Nodes[id-1].Start()
-		c.await(simulator.StartLimit, "the broker runs again", func() bool { return c.Runs(id) })
+		c.Within(simulator.StartLimit, "the broker runs again", func() bool { return c.Runs(id) })
 		c.awaitPreferred()
 		p := &hintProducer{partition: id - 1, leader: id, acks: replica.AcksAll, acknowledged: map[int64]uint64{}}
 		stop := make(chan struct{})

@@ -176,8 +176,6 @@ func TestLateBatchInBubble(t *testing.T) {
 		}
 		late.Close()
 		s.Close()
-		for _, wrong := range s.Violations() {
-			t.Error(wrong)
-		}
+		s.Report()
 	})
 }

@@ -109,12 +109,10 @@ func (x *txnTrial) run(t *testing.T, steps int, logger *slog.Logger) (reached in
 		x.checkLogs()
 	}
 	s.Close()
-	for _, wrong := range s.Violations() {
-		t.Error(wrong)
-	}
 	if len(s.Violations()) > 0 {
-		t.Logf("after %d steps, the last of them %s:\n  %s", reached, s.Failpoint.Last(), s.History())
+		t.Logf("after %d steps, the last of them %s", reached, s.Failpoint.Last())
 	}
+	s.Report()
 	return reached
 }
 

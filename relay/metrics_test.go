@@ -16,13 +16,10 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
-const metricsAddress = "127.0.1.1:9644"
-
 // scrape returns the relay's series, without the prefix of their names and the labels of the partition in-0.
 func (c *cluster) scrape(query string) map[string]float64 {
 	c.Helper()
-	browser := http.Client{Transport: &http.Transport{DialContext: c.Dial, DisableKeepAlives: true}}
-	resp, err := browser.Get("http://" + metricsAddress + "/metrics" + query)
+	resp, err := simulator.HTTPClient(c.Dial).Get("http://" + simulator.MetricsAddress + "/metrics" + query)
 	c.must(err)
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
@@ -44,7 +41,7 @@ func (c *cluster) scrape(query string) map[string]float64 {
 func TestMetrics(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := start(t, []simulator.Option{simulator.Property("metrics.listener", metricsAddress)}, ".check.backoff.ms=3600000")
+		c := start(t, []simulator.Option{simulator.Property("metrics.listener", simulator.MetricsAddress)}, ".check.backoff.ms=3600000")
 
 		timer := func() *kgo.Record { return message("t", "relay.delay.ms=3600000") }
 		c.produce(action("half", "1"), timer(), timer(), action("commit", "unknown"))

@@ -21,6 +21,9 @@ const ZooKeeperAddress = ZooKeeperHost + ":2181"
 // simulator's dial function does not leave the real host.
 func MemberAddress(id int) string { return fmt.Sprintf("127.0.1.%d:9092", id) }
 
+// MetricsAddress is an address for the metrics.listener of broker 1, in a cluster without other brokers.
+const MetricsAddress = "127.0.1.1:9644"
+
 // SessionTimeout is the time after which the ZooKeeper session of a member expires.
 const SessionTimeout = 6 * time.Second
 

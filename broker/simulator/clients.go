@@ -3,6 +3,7 @@ package simulator
 import (
 	"context"
 	"net"
+	"net/http"
 	"testing"
 	"time"
 
@@ -26,6 +27,11 @@ func (c *Cluster) Dial(ctx context.Context, _, address string) (net.Conn, error)
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	return c.Clients.Dial(ctx, address)
+}
+
+// HTTPClient returns a client that connects with dial. It keeps no idle connections, whose goroutines would outlast the bubble.
+func HTTPClient(dial func(ctx context.Context, network, address string) (net.Conn, error)) *http.Client {
+	return &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
 }
 
 // ClientOptions returns the options with which a franz-go client reaches the cluster.

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
@@ -38,7 +39,7 @@ func NewConsumer(c *Cluster, partition int32) *Consumer {
 // Run reads until stop is closed.
 func (c *Consumer) Run(stop <-chan struct{}) {
 	defer c.wire.Close()
-	for !IsClosed(stop) {
+	for !async.IsClosed(stop) {
 		if err := c.follow(stop); err != nil {
 			c.wire.Close()
 			time.Sleep(time.Duration(50+c.rnd.IntN(300)) * time.Millisecond)
@@ -57,7 +58,7 @@ func (c *Consumer) follow(stop <-chan struct{}) error {
 		return fmt.Errorf("no leader since epoch %d", c.epoch)
 	}
 	c.epoch = at.Epoch
-	for !IsClosed(stop) {
+	for !async.IsClosed(stop) {
 		if err := c.fetch(at); err != nil {
 			return err
 		}

@@ -21,7 +21,7 @@ type Fault struct {
 // RandomNode chooses a broker: the controller, the leader of a partition, or any.
 func (c *Cluster) RandomNode(rnd *rand.Rand) *Node {
 	partitions := c.Watched
-	kind, partition, any := rnd.IntN(3), partitions[rnd.IntN(len(partitions))], rnd.IntN(len(c.Nodes))
+	kind, partition, anyNode := rnd.IntN(3), partitions[rnd.IntN(len(partitions))], rnd.IntN(len(c.Nodes))
 	for _, n := range c.Nodes {
 		b := n.Broker()
 		if b == nil {
@@ -35,7 +35,7 @@ func (c *Cluster) RandomNode(rnd *rand.Rand) *Node {
 			return c.Nodes[p.Leader-1]
 		}
 	}
-	return c.Nodes[any]
+	return c.Nodes[anyNode]
 }
 
 // Faults are the faults that acknowledged records must survive in any combination.

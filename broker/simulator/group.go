@@ -12,6 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -294,7 +295,7 @@ func (g *consumerGroup) observe(who uint64, stop <-chan struct{}) {
 	w := g.cluster.NewWire()
 	defer w.Close()
 	rnd := g.cluster.Random(who)
-	for !IsClosed(stop) {
+	for !async.IsClosed(stop) {
 		time.Sleep(time.Duration(20+rnd.IntN(300)) * time.Millisecond)
 		broker := 1 + rnd.Int32N(3)
 		q := g.ask(broker)

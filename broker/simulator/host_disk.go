@@ -25,7 +25,7 @@ func (s fullStore) Commit(changes []zkserver.Change) error {
 
 func (s fullStore) HasRoom() bool { return !s.host.StoreFull.Load() }
 
-// watchedDisk calls the host's onSync before each sync of a file.
+// watchedDisk counts the open files, fails in Host.BadDisk, and calls Host.OnSync.
 type watchedDisk struct {
 	vfs.FS
 	host *Host

@@ -24,7 +24,7 @@ func (c *Cluster) anyLink(rnd *rand.Rand) (from, to string) {
 // AllLinks returns the directions between a broker and some or all others.
 func (c *Cluster) AllLinks(n *Node, with func(host string) bool) [][2]string {
 	var ways [][2]string
-	for _, other := range []string{ZooKeeperHost, ClientHost, BrokerHost(1), BrokerHost(2), BrokerHost(3)} {
+	for _, other := range c.hosts() {
 		if other != n.Name() && with(other) {
 			ways = append(ways, [2]string{n.Name(), other}, [2]string{other, n.Name()})
 		}
@@ -32,6 +32,16 @@ func (c *Cluster) AllLinks(n *Node, with func(host string) bool) [][2]string {
 	return ways
 }
 
+// hosts returns the names of ZooKeeper's host, the clients' host and all nodes.
+func (c *Cluster) hosts() []string {
+	hosts := []string{ZooKeeperHost, ClientHost}
+	for _, n := range c.Nodes {
+		hosts = append(hosts, n.Name())
+	}
+	return hosts
+}
+
+// Cut cuts these directions. It returns a function that mends them.
 func (c *Cluster) Cut(ways ...[2]string) (heal func()) {
 	for _, w := range ways {
 		c.Net.Cut(w[0], w[1])

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // groupMember is a member of a group. It does not read records, but commits offsets as if it did.
@@ -72,7 +74,7 @@ func (m *groupMember) name() string { return fmt.Sprintf("%s-%d", m.g.name, m.nu
 // run runs the member until stop is closed. Then it sends nothing more.
 func (m *groupMember) run(stop <-chan struct{}) {
 	defer m.wire.Close()
-	for !IsClosed(stop) {
+	for !async.IsClosed(stop) {
 		err := m.join()
 		if err == nil {
 			err = m.sync()
@@ -237,7 +239,7 @@ func (m *groupMember) belongs() {
 
 // resume asks for the committed offsets until they are stable.
 func (m *groupMember) resume(stop <-chan struct{}) error {
-	for !IsClosed(stop) {
+	for !async.IsClosed(stop) {
 		answer, err := m.ask(offsetFetch(m.g.name), offsetFetchVersion, 3*time.Second)
 		if err != nil {
 			return err
@@ -297,7 +299,7 @@ func (m *groupMember) late() {
 func (m *groupMember) work(stop <-chan struct{}) error {
 	for {
 		m.pause(250 * time.Millisecond)
-		if IsClosed(stop) {
+		if async.IsClosed(stop) {
 			return nil
 		}
 		if !m.calm.Load() {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // Observer asks brokers for the end offsets of the main topic. It checks that an end offset never decreases, and that no two
@@ -77,7 +79,7 @@ func (o *Observer) Run(broker int32, stop <-chan struct{}) {
 	w := o.cluster.NewWire()
 	defer w.Close()
 	rnd := o.cluster.Random(2000 + uint64(broker))
-	for !IsClosed(stop) {
+	for !async.IsClosed(stop) {
 		epochs, floor := o.known()
 		ends, again, err := w.listEnds(broker, epochs[:])
 		if err == nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
@@ -56,7 +57,7 @@ const window = 4
 // Run produces until stop is closed, and then until everything is acknowledged.
 func (pr *Producer) Run(stop <-chan struct{}) {
 	defer pr.wire.Close()
-	for pr.init() != nil && !IsClosed(pr.cluster.closing) {
+	for pr.init() != nil && !async.IsClosed(pr.cluster.closing) {
 		time.Sleep(time.Duration(50+pr.rnd.IntN(200)) * time.Millisecond)
 	}
 	for {
@@ -70,7 +71,7 @@ func (pr *Producer) Run(stop <-chan struct{}) {
 		pr.failed[err.Error()]++
 		pr.mu.Unlock()
 		time.Sleep(time.Duration(20+pr.rnd.IntN(200)) * time.Millisecond)
-		if IsClosed(pr.cluster.closing) {
+		if async.IsClosed(pr.cluster.closing) {
 			return
 		}
 	}
@@ -104,7 +105,7 @@ func (pr *Producer) burst(stop <-chan struct{}) (done bool, err error) {
 	}
 	next := pr.acked // of what is sent over this connection
 	for {
-		stopping := IsClosed(stop)
+		stopping := async.IsClosed(stop)
 		for next-pr.acked < window && (next < len(pr.sent) || !stopping) {
 			if next == len(pr.sent) {
 				pr.prepare()

@@ -62,6 +62,9 @@ func (r *roles) changed(broker int32, e replica.RoleEvent) {
 
 // sawTopicID forgets the leaders of a partition if its topic was deleted and created again. The new topic begins with epoch 0.
 func (r *roles) sawTopicID(partition protocol.TopicPartition, id protocol.TopicID) {
+	if id == (protocol.TopicID{}) { // the broker does not know the id
+		return
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if before, known := r.topicIDs[partition]; known && before != id {

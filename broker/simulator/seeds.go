@@ -48,13 +48,14 @@ func EachSeedWithoutBubble(t *testing.T, some, all uint64, run func(t *testing.T
 }
 
 // repeatCommand returns the command that runs a test of this binary with one seed, from the root of the module.
+// Without GRACCHUS_RACE_ALL, a long simulation would skip itself under the race detector, and the command would pass.
 func repeatCommand(test string, seed uint64) string {
 	folder := "./..."
 	if info, ok := debug.ReadBuildInfo(); ok {
 		folder = "." + strings.TrimPrefix(strings.TrimSuffix(info.Path, ".test"), info.Main.Path)
 	}
 	name, _, _ := strings.Cut(test, "/")
-	return fmt.Sprintf("GRACCHUS_CLUSTER_FROM=%d GRACCHUS_CLUSTER_SEEDS=1 go test -race -run '^%s$' %s", seed, name, folder)
+	return fmt.Sprintf("GRACCHUS_RACE_ALL=1 GRACCHUS_CLUSTER_FROM=%d GRACCHUS_CLUSTER_SEEDS=1 go test -race -run '^%s$' %s", seed, name, folder)
 }
 
 // SkipLong skips a long simulation with -short, and under the race detector (see race.Every).

@@ -3,7 +3,7 @@ package simulator
 import "testing"
 
 func TestRepeatCommandNamesThePackageOfTheTest(t *testing.T) {
-	const want = "GRACCHUS_CLUSTER_FROM=7 GRACCHUS_CLUSTER_SEEDS=1 go test -race -run '^TestFaults$' ./broker/simulator"
+	const want = "GRACCHUS_RACE_ALL=1 GRACCHUS_CLUSTER_FROM=7 GRACCHUS_CLUSTER_SEEDS=1 go test -race -run '^TestFaults$' ./broker/simulator"
 	if got := repeatCommand("TestFaults/7", 7); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

@@ -59,10 +59,7 @@ func Start(t *testing.T, opts ...Option) *Cluster {
 
 // RemoveDelays lets all messages between the cluster's hosts arrive at once.
 func (c *Cluster) RemoveDelays() {
-	hosts := []string{ZooKeeperHost, ClientHost}
-	for _, n := range c.Nodes {
-		hosts = append(hosts, n.Name())
-	}
+	hosts := c.hosts()
 	for _, from := range hosts {
 		for _, to := range hosts {
 			c.Net.SetQuality(from, to, simnet.Quality{})

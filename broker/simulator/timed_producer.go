@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
@@ -58,10 +59,10 @@ const TimedInterval = 100 * time.Millisecond
 func (p *TimedProducer) Run(stop <-chan struct{}) {
 	p.Wire.process = p.Cluster.Clients
 	defer p.Wire.Close()
-	for n := 0; !IsClosed(stop); n++ {
+	for n := 0; !async.IsClosed(stop); n++ {
 		value := fmt.Appendf(nil, "<record %d with acks=%d>", n, p.Acks)
 		began := time.Now()
-		for tries := 1; !IsClosed(stop); tries++ {
+		for tries := 1; !async.IsClosed(stop); tries++ {
 			sent := time.Now()
 			if p.send(value) == nil {
 				p.Acked = append(p.Acked, TimedRecord{value, p.leader, sent, time.Now()})

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -74,7 +75,7 @@ func (c *TxnClient) Try(what string, attempt func() error) error {
 	var err error
 	poll.Within(txnTimeout).Every(100 * time.Millisecond).Reaches(func() bool {
 		err = attempt()
-		if err != nil && !c.Retries && IsClosed(c.cluster.Failpoint.Caused) {
+		if err != nil && !c.Retries && async.IsClosed(c.cluster.Failpoint.Caused) {
 			err = ErrGone
 		}
 		if err == nil || isFinal(err) {

@@ -114,13 +114,3 @@ func (c *Cluster) AwaitLeaders() bool {
 		return true
 	})
 }
-
-// IsClosed reports whether a channel is closed. It does not wait.
-func IsClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}

@@ -14,7 +14,7 @@ type LeaderAndEpoch struct{ Leader, Epoch int32 }
 // Leaders asks a broker for the leaders of the partitions of the main topic.
 func (w *Wire) Leaders(broker int32) ([]LeaderAndEpoch, error) { return w.leadersOf(broker, MainTopic) }
 
-// leadersOf is leaders for any topic of CreateSpreadTopic.
+// leadersOf is Leaders for any topic of CreateSpreadTopic.
 func (w *Wire) leadersOf(broker int32, name string) ([]LeaderAndEpoch, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	topic := kmsg.NewMetadataRequestTopic()

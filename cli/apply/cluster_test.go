@@ -49,6 +49,7 @@ func TestMain(m *testing.M) {
 
 func startCluster(t *testing.T, properties ...string) *testCluster {
 	c := &testCluster{t: t, brokers: simulator.New(t, simulator.Config{Seed: 1}), files: t.TempDir()}
+	t.Cleanup(c.brokers.Report)
 	t.Cleanup(c.brokers.Close)
 	for id := 1; id <= 3; id++ {
 		c.brokers.AddNode(brokerProperties(id, properties))

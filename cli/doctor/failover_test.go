@@ -19,6 +19,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
@@ -182,8 +183,7 @@ func (c *memoryCluster) examineReadiness(id int) (r Report) {
 
 func (c *memoryCluster) expectPage(id int, path string, status int, patterns ...string) string {
 	c.t.Helper()
-	browser := http.Client{Transport: &http.Transport{DialContext: c.dial, DisableKeepAlives: true}}
-	resp, err := browser.Get(fmt.Sprintf("http://broker-%d:9644%s", id, path))
+	resp, err := simulator.HTTPClient(c.dial).Get(fmt.Sprintf("http://broker-%d:9644%s", id, path))
 	c.must(err)
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,8 +48,7 @@ func (c *cluster) batchOf(topic string, n, size int) {
 func TestRequestsOfBothVersions(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const metricsAddress = "127.0.1.1:9644"
-		c := start(t, 1, nil, simulator.Property("metrics.listener", metricsAddress))
+		c := start(t, 1, nil, simulator.Property("metrics.listener", simulator.MetricsAddress))
 		old, m := c.member("old", 1, 1), c.member("new", 1, 2)
 		old.fetch(old.fetchRequest(), "fetch:-1") // nobody has subscribed
 		c.subscribe("jobs")
@@ -98,8 +96,7 @@ func TestRequestsOfBothVersions(t *testing.T) {
 		if got[0] != want || c.lag() != 4 {
 			t.Errorf("the status is %+v and the lag %d", got, c.lag())
 		}
-		browser := http.Client{Transport: &http.Transport{DialContext: c.dial, DisableKeepAlives: true}}
-		page, err := browser.Get("http://" + metricsAddress + "/metrics")
+		page, err := simulator.HTTPClient(c.dial).Get("http://" + simulator.MetricsAddress + "/metrics")
 		c.must(err)
 		defer page.Body.Close()
 		text, err := io.ReadAll(page.Body)

@@ -3,7 +3,6 @@ package integration
 import (
 	"log/slog"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,24 +13,9 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
-// lossLog keeps the log lines about lost records.
-type lossLog struct {
-	mu    sync.Mutex
-	lines []string
-}
-
-func (l *lossLog) Write(line []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if strings.Contains(string(line), "has removed records") {
-		l.lines = append(l.lines, string(line))
-	}
-	return len(line), nil
-}
-
 func TestRetentionUnderAQueueWithoutWorkers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h, log := simulator.NewHost(), &lossLog{}
+		h, log := simulator.NewHost(), &simulator.Log{}
 		h.Logger = slog.New(slog.NewTextHandler(log, nil))
 		b := h.Start(t, map[string]string{"offsets.topic.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1"})
 		defer simulator.Stop(t, b)
@@ -55,10 +39,8 @@ func TestRetentionUnderAQueueWithoutWorkers(t *testing.T) {
 		if err := w.Flush(); err != nil || !strings.Contains(out.String(), want) {
 			t.Errorf("the metrics are %q, error %v", &out, err)
 		}
-		log.mu.Lock()
-		defer log.mu.Unlock()
-		if len(log.lines) != 1 || !strings.Contains(log.lines[0], "group=behind partition=jobs-0 records=3 workers=0") {
-			t.Errorf("the log has %q", log.lines)
+		if strings.Count(log.String(), "has removed records") != 1 || !log.Contains("group=behind partition=jobs-0 records=3 workers=0") {
+			t.Errorf("the log should name the loss of the group \"behind\" once:\n%s", log)
 		}
 	})
 }

@@ -135,7 +135,7 @@ func (s *tieredCluster) leftDisks(partition int32, offset int64, brokers ...*sim
 	return false
 }
 
-// DeleteTopic begins the deletion of the topic.
+// deleteTopic begins the deletion of the topic.
 func (s *tieredCluster) deleteTopic() bool {
 	w := s.NewWire()
 	defer w.Close()

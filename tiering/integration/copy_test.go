@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
@@ -179,7 +180,7 @@ func TestTieredStopWhileTheStoreHangs(t *testing.T) {
 		c.kafka.AddConsumeTopics(simulator.MainTopic)
 		time.Sleep(time.Second)
 		c.leader.Terminate()
-		c.Within(3*time.Second, "the broker has stopped", func() bool { return simulator.IsClosed(c.leader.Ended()) })
+		c.Within(3*time.Second, "the broker has stopped", func() bool { return async.IsClosed(c.leader.Ended()) })
 	})
 }
 

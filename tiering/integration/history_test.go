@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -23,7 +24,7 @@ import (
 // whileStopped stops the first broker, which has the only replica, and starts it again after a change of its files.
 func (c *tieredCase) whileStopped(change func(dir string)) {
 	c.leader.Terminate()
-	c.await("the broker has stopped", func() bool { return simulator.IsClosed(c.leader.Ended()) })
+	c.await("the broker has stopped", func() bool { return async.IsClosed(c.leader.Ended()) })
 	change("/a/" + simulator.MainPartition(0).String())
 	c.leader.Restart()
 	c.awaitLeader(1)

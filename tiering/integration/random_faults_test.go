@@ -15,6 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
@@ -120,7 +121,7 @@ func (s *tieredCluster) startClients() *tieredClients {
 		s.Go(func() { producer.Run(c.produced) })
 		c.reading.Go(func() { tap.Run(c.consumed) })
 		c.reading.Go(func() {
-			for committed := true; !simulator.IsClosed(c.consumed); committed = !committed {
+			for committed := true; !async.IsClosed(c.consumed); committed = !committed {
 				c.passes[p] = append(c.passes[p], s.readFromStart(p, committed, tap.Read.Load()))
 				time.Sleep(time.Second)
 			}

@@ -13,7 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 )
 
-const simSegmentBytes, simRetentionBytes = 1500, 4000
+const segmentBytes, retentionBytes = 1500, 4000
 
 // TestTieredRetentionInBubble deletes remote segments during random faults. Afterwards each partition has about
 // retention.bytes, all of which can be read, and the store has only the objects of finished copies.
@@ -24,7 +24,7 @@ func TestTieredRetentionInBubble(t *testing.T) {
 		s := newTieredCluster(t, 3, seed, logger, map[string]string{"min.insync.replicas": "2", "log.flush.interval.messages": "1"})
 		creator := s.NewWire()
 		ok := s.Succeeded("create the topic", simulator.CreateSpreadTopic(creator, simulator.MainTopic, 3, map[string]string{
-			"remote.storage.enable": "true", "local.retention.bytes": "1", "segment.bytes": fmt.Sprint(simSegmentBytes), "retention.bytes": fmt.Sprint(simRetentionBytes),
+			"remote.storage.enable": "true", "local.retention.bytes": "1", "segment.bytes": fmt.Sprint(segmentBytes), "retention.bytes": fmt.Sprint(retentionBytes),
 		})) && s.AwaitSettled()
 		creator.Close()
 		var producers []*simulator.Producer
@@ -65,7 +65,7 @@ func (s *tieredCluster) checkRetained(partition int32) bool {
 	c.Next = p.Start
 	s.readUpTo(c, p.End)
 	// The share of an overlapping segment is an estimate.
-	if n := len(c.Bytes); p.Start > 0 && n < simRetentionBytes-simSegmentBytes/2 || n > simRetentionBytes+2*simSegmentBytes {
+	if n := len(c.Bytes); p.Start > 0 && n < retentionBytes-segmentBytes/2 || n > retentionBytes+2*segmentBytes {
 		s.Violation("partition %d has %d bytes from offset %d on", partition, n, p.Start)
 	}
 	return true

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
@@ -19,7 +20,7 @@ func (s *tieredCluster) transact(stop <-chan struct{}) map[string]bool {
 	c, rnd, outcomes := simulator.NewTxnClient(s.Cluster, "tiered", ""), s.Random(2), map[string]bool{}
 	defer c.Wire.Close()
 	ok := s.Succeeded("the first transaction", c.Init())
-	for n := 0; ok && !simulator.IsClosed(stop); n++ {
+	for n := 0; ok && !async.IsClosed(stop); n++ {
 		value, commit := fmt.Sprint("transaction ", n), n%2 == 0
 		if err := slowTransaction(c, rnd, value, commit); err != nil {
 			s.Note("%s: %v", value, err)
