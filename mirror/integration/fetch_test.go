@@ -58,7 +58,9 @@ type gate struct{ closed atomic.Bool }
 
 func (g *gate) pass() {
 	const longerThanAnyTest = 24 * time.Hour
-	poll.Within(longerThanAnyTest).Reaches(func() bool { return !g.closed.Load() })
+	if !poll.Within(longerThanAnyTest).Reaches(func() bool { return !g.closed.Load() }) {
+		panic("the test has not opened its gate")
+	}
 }
 
 // holdFetches returns a gate in front of the source. It sees no deletion while the gate is closed, because it gets no fetch.

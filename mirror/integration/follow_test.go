@@ -356,19 +356,8 @@ func TestMirrorDiscardsWhatAQueueHasFinished(t *testing.T) {
 func TestMirrorDiscardsOnAllReplicas(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		z := simulator.NewHostZooKeeper(t, simulator.NewHost())
-		z.Start()
-		defer z.Stop()
-		source := newSite(t, z.Host.Neighbour(), sourceAddress)
-		var members []*site
-		for id := 1; id <= 2; id++ {
-			s := &site{T: t, host: z.Host.Neighbour(), address: simulator.MemberAddress(id), properties: simulator.MemberProperties(id)}
-			s.properties["log.dirs"], s.properties[mirrorconfig.SourcesDir] = "/a", sourcesDir(t)
-			s.start()
-			defer s.stop()
-			members = append(members, s)
-		}
-		target, away := members[0], members[1]
+		source, members := newClusterSites(t, nil)
+		target, away := members[1], members[2]
 		simulator.CreateTopic(t, source.client, "t", 1, nil)
 		source.write("a")
 		shorter := source.host.AfterKill(t)

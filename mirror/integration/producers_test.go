@@ -152,19 +152,7 @@ func TestOwnProducersWriteBesideCompactedOnes(t *testing.T) {
 func TestOwnProducersSurviveChangesOfLeaders(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		z := simulator.NewHostZooKeeper(t, simulator.NewHost())
-		z.Start()
-		defer z.Stop()
-		source := newSite(t, z.Host.Neighbour(), sourceAddress)
-		members := map[int32]*site{}
-		for id := 1; id <= 2; id++ {
-			s := &site{T: t, host: z.Host.Neighbour(), address: simulator.MemberAddress(id), properties: simulator.MemberProperties(id)}
-			s.properties["log.dirs"], s.properties[mirrorconfig.SourcesDir] = "/a", sourcesDir(t)
-			s.properties["auto.leader.rebalance.enable"] = "false"
-			s.start()
-			defer s.stop()
-			members[int32(id)] = s
-		}
+		source, members := newClusterSites(t, map[string]string{"auto.leader.rebalance.enable": "false"})
 		simulator.CreateTopic(t, source.client, "t", 1, nil)
 		own := sameIDs(source, members[1])
 		members[1].follow(source, mirrorconfig.ReplicationFactor, "2")

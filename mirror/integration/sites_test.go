@@ -2,6 +2,7 @@ package integration
 
 import (
 	"cmp"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -47,6 +48,25 @@ func newSite(t *testing.T, h *simulator.Host, address string) *site {
 	s.start()
 	t.Cleanup(s.stop)
 	return s
+}
+
+// newClusterSites returns a source, and two brokers of one target cluster by their ids. Both get these further properties.
+func newClusterSites(t *testing.T, properties map[string]string) (source *site, members map[int32]*site) {
+	z := simulator.NewHostZooKeeper(t, simulator.NewHost())
+	z.Start()
+	t.Cleanup(z.Stop)
+	source = newSite(t, z.Host.Neighbour(), sourceAddress)
+	members = map[int32]*site{}
+	for id := 1; id <= 2; id++ {
+		s := &site{T: t, host: z.Host.Neighbour(), address: simulator.MemberAddress(id), properties: simulator.MemberProperties(id)}
+		s.properties["log.dirs"] = "/a"
+		s.properties[mirrorconfig.SourcesDir] = sourcesDir(t)
+		maps.Copy(s.properties, properties)
+		s.start()
+		t.Cleanup(s.stop)
+		members[int32(id)] = s
+	}
+	return source, members
 }
 
 // sourcesDir returns a folder in which the mirror "old" leads to sourceAddress.
