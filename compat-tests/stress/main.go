@@ -5,7 +5,7 @@
 // a declaration that it uses from the test files of its package. Each run is a new process with one test.
 //
 // Stress prints each failure to its standard output at once, and its summary to the error output. It exits with 1 if a
-// test has failed.
+// test has failed, or if no test that STRESS_TESTS selects has passed.
 package main
 
 import (
@@ -124,6 +124,9 @@ func stress(ctx context.Context, o options, failures, summary io.Writer) error {
 	}
 	if n := s.count(hasFailed); n > 0 {
 		return fmt.Errorf("%d of %d tests have failed", n, len(tests))
+	}
+	if o.only != nil && s.count(hasPassed) == 0 {
+		return fmt.Errorf("STRESS_TESTS is %q, but none of these tests has run to its end", o.only)
 	}
 	return nil
 }

@@ -29,6 +29,7 @@ type history struct {
 	longestUnfinished time.Duration
 }
 
+func hasPassed(h *history) bool { return h.outcomes[passed] > 0 }
 func hasFailed(h *history) bool { return h.outcomes[failed] > 0 }
 
 // A schedule chooses the next test to run. It shares time and not runs, so a quick test runs more often than a slow one.
@@ -128,14 +129,14 @@ func (s *schedule) summarize(w io.Writer) {
 			fmt.Fprintf(w, "%s has failed in %d of %d runs.\n", h.test, h.outcomes[failed], h.outcomes[failed]+h.outcomes[passed])
 		}
 		// Such a run may have hung. The reader can tell that from the times.
-		if h.outcomes[passed] > 0 && h.longestUnfinished > h.slowestPass {
+		if hasPassed(h) && h.longestUnfinished > h.slowestPass {
 			fmt.Fprintf(w, "The time limit has ended %s after %v. Its slowest complete run took %v.\n",
 				h.test, h.longestUnfinished.Round(time.Millisecond), h.slowestPass.Round(time.Millisecond))
 		}
 	}
-	steady := s.count(func(h *history) bool { return h.outcomes[passed] > 0 && !hasFailed(h) })
+	steady := s.count(func(h *history) bool { return hasPassed(h) && !hasFailed(h) })
 	failing := s.count(hasFailed)
-	skipping := s.count(func(h *history) bool { return h.outcomes[skipped] > 0 && h.outcomes[passed] == 0 && !hasFailed(h) })
+	skipping := s.count(func(h *history) bool { return h.outcomes[skipped] > 0 && !hasPassed(h) && !hasFailed(h) })
 	fmt.Fprintf(w, "%d runs have passed. Of %d tests, %d have always passed, %d have failed, %d were skipped, and %d had no complete run.\n",
 		passes, len(s.tests), steady, failing, skipping, len(s.tests)-steady-failing-skipping)
 }
