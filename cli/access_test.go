@@ -10,7 +10,7 @@ import (
 )
 
 // useOpenCluster starts two brokers with allow.everyone.if.no.acl.found. They log in to each other as "broker", and the
-// commands as "me". Neither is a super user, which package brokertest cannot do.
+// commands as "me". Neither is a super user, which simulator.Start cannot do.
 func useOpenCluster(t *testing.T) {
 	t.Helper()
 	const module = "org.apache.kafka.common.security.plain.PlainLoginModule required "

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -91,10 +90,13 @@ var usedPorts atomic.Int32
 // newAddress returns an unused address for a simulated network.
 func newAddress() string { return fmt.Sprint("127.0.0.1:", 10_000+usedPorts.Add(1)) }
 
+// isSimulated reports whether the commands use a simulated network.
+func isSimulated() bool { return network.Dial != nil }
+
 // settle returns when the simulated brokers and clients have finished what is under way. Their network takes no time, and the
 // clock advances only when all of them are idle. Unlike synctest.Wait, several goroutines may call it at once.
 func settle() {
-	if network.Dial != nil {
+	if isSimulated() {
 		time.Sleep(time.Millisecond)
 	}
 }
@@ -105,11 +107,11 @@ func dial(ctx context.Context, _, address string) (net.Conn, error) {
 }
 
 // browser sends HTTP requests to simulated brokers.
-var browser = http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
+var browser = simulator.HTTPClient(dial)
 
 // newClient is kgo.NewClient on the network that the commands use.
 func newClient(opts ...kgo.Opt) (*kgo.Client, error) {
-	if network.Dial != nil {
+	if isSimulated() {
 		opts = append(opts, kgo.Dialer(dial))
 	}
 	return kgo.NewClient(opts...)

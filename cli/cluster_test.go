@@ -194,16 +194,9 @@ func TestOnlyOneOfTwoPlansBegins(t *testing.T) {
 			}
 		}
 		impatient := moves.Cluster{Client: cl.Client, Timeout: time.Second}
-		poll.UntilNil(t, "the lock of another command is reported", func() error {
-			err := impatient.WithLock(t.Context(), func() error { return nil })
-			if err == nil {
-				t.Fatal("two commands have the lock")
-			}
-			if strings.Contains(err.Error(), "another command is starting moves") {
-				return nil
-			}
-			return err // on a busy host, a request can take longer than the timeout
-		})
+		if err := impatient.WithLock(t.Context(), func() error { return nil }); err == nil || !strings.Contains(err.Error(), "another command is starting moves") {
+			t.Errorf("beside the lock of another command, the error is %v", err)
+		}
 		decode[cluster.EndedMoves](t, "cluster", "cancel", "--json")
 		if got := run(t, "", "config", "describe", "broker"); got.code != 0 || strings.Contains(got.out, "gracchus.moves") || strings.Contains(got.out, "throttled") {
 			t.Errorf("at the end: %+v", got)

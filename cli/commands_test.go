@@ -25,6 +25,9 @@ type result struct {
 	code     int
 }
 
+// longestCommand limits the simulated time of a command. Without a limit, nobody would notice a wrong wait of an hour.
+const longestCommand = 2 * time.Minute
+
 // run runs a command as main does.
 func run(t *testing.T, input string, args ...string) result {
 	t.Helper()
@@ -37,8 +40,12 @@ func run(t *testing.T, input string, args ...string) result {
 	command.SetOut(&out)
 	command.SetErr(&errs)
 	code := 0
+	began := time.Now()
 	if err := command.ExecuteContext(t.Context()); err != nil {
 		code = Fail(&errs, err)
+	}
+	if took := time.Since(began); isSimulated() && took > longestCommand {
+		t.Errorf("gracchus %s has waited for %v of simulated time", strings.Join(args, " "), took)
 	}
 	return result{out.String(), errs.String(), code}
 }

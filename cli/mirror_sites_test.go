@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/internal/testkit/smallcluster"
 )
 
 // The addresses of the two sites of a mirror.
@@ -44,15 +45,9 @@ func (s *sites) writeSource(name, text string) {
 // start starts the broker of a site. Each property is name=value.
 func (s *sites) start(address string, properties ...string) {
 	s.t.Helper()
-	all := map[string]string{
-		"listeners":                                    "PLAINTEXT://" + address,
-		"gracchus.mirror.sources.dir":                  s.dir,
-		"offsets.topic.num.partitions":                 "1",
-		"transaction.state.log.num.partitions":         "1",
-		"share.coordinator.state.topic.num.partitions": "1",
-		"group.initial.rebalance.delay.ms":             "0",
-		"group.streams.initial.rebalance.delay.ms":     "0",
-	}
+	all := smallcluster.Properties(1)
+	all["listeners"] = "PLAINTEXT://" + address
+	all["gracchus.mirror.sources.dir"] = s.dir
 	for _, p := range properties {
 		name, value, _ := strings.Cut(p, "=")
 		all[name] = value

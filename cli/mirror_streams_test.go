@@ -10,7 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/admintest"
 )
 
-// The commands warn before an application would lose its state. Package broker tests the rules.
+// The commands warn before an application would lose its state. Package mirror/integration tests the rules.
 func TestMirrorStreamsWarnings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		useMirrorSource(t).start(newSite)

@@ -27,9 +27,6 @@ func TestPriorityOnThreeBrokers(t *testing.T) {
 				}
 			}
 			succeed(t, strings.Repeat("n\n", 20), "produce", "normal0")
-			// The urgent topic holds up the other for at most a second. On a busy machine its first load may take longer, so this job loads it.
-			succeed(t, "first\n", "produce", "urgent0")
-			succeedLine(t, "", "consume urgent0 --queue q0 --max-messages 1")
 			succeed(t, strings.Repeat("u\n", 20), "produce", "urgent0")
 			got := succeedLine(t, "", "consume urgent0 normal0 --queue q0 --max-messages 40").out
 			if want := strings.Repeat("u\n", 20) + strings.Repeat("n\n", 20); got != want {

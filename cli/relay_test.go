@@ -175,7 +175,6 @@ sasl.mechanism=PLAIN
 sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="secret";`), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		t.Setenv("KAFKA_OPTS", "")
 		t.Setenv(connect.FileVariable, file)
 		succeed(t, "", "relay", "create", "in", "--route", "out=#")
 		allow := func(topic string, operations ...string) {

@@ -22,7 +22,6 @@ sasl.mechanism=PLAIN
 sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="secret";`), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		t.Setenv("KAFKA_OPTS", "")
 		t.Setenv(connect.FileVariable, file)
 		for _, topic := range []string{"open", "closed"} {
 			succeedLine(t, "", "topic create "+topic)
