@@ -149,11 +149,16 @@ func write(t *testing.T, c net.Conn, b []byte) {
 	}
 }
 
+// readFrame returns the next response. Any goroutine may call it.
+func readFrame(c net.Conn) ([]byte, error) {
+	c.SetReadDeadline(time.Now().Add(testWait))
+	return protocol.ReadFrame(c, 200<<20, nil)
+}
+
 // read returns the correlation id and body of the next response.
 func read(t *testing.T, c net.Conn) (int32, string) {
 	t.Helper()
-	c.SetReadDeadline(time.Now().Add(testWait))
-	b, err := protocol.ReadFrame(c, 200<<20, nil)
+	b, err := readFrame(c)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,9 +30,10 @@ func TestAloneSlowResponsesAreNotShed(t *testing.T) {
 	patiently.Until(t, "the second response waits", func() bool { return budget.number() >= 2 })
 	write(t, other, frame(protocol.Metadata, 1, 1, "")) // has to wait
 	responded := make(chan struct{})
+	var otherErr error
 	go func() {
 		defer close(responded)
-		read(t, other)
+		_, otherErr = readFrame(other)
 	}()
 	for got := 0; got < size; { // the oldest, but it reads
 		select {
@@ -45,6 +46,9 @@ func TestAloneSlowResponsesAreNotShed(t *testing.T) {
 		}
 	}
 	<-responded
+	if otherErr != nil {
+		t.Fatalf("the client that had to wait got no response: %v", otherErr)
+	}
 	if n, _ := io.Copy(io.Discard, stopped); n >= size {
 		t.Error("the connection of a client that does not read its responses was not closed")
 	}

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -41,11 +42,10 @@ func awaitHangUp(t *testing.T, c *net.TCPConn) {
 	raw, err := c.SyscallConn()
 	if err == nil {
 		err = raw.Control(func(fd uintptr) {
-			for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); {
-				if n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd)}}, 100); err == nil && n > 0 {
-					return
-				}
-			}
+			_ = poll.Within(10 * time.Second).Every(0).Reaches(func() bool {
+				n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd)}}, 100)
+				return err == nil && n > 0
+			})
 		})
 	}
 	if err != nil {

@@ -45,7 +45,7 @@ func runsOf(t *testing.T, arguments string) map[string]int {
 	said, code := bash(t, harness.Repository(), `select_parts `+arguments+`
 part() { "${@:2}"; }
 compat() { echo "$*"; }
-for function in go_test unit_tests_with_race race_test_if_possible checks; do eval "$function() { :; }"; done
+for function in go_test unit_tests_alone unit_tests_with_race race_test_if_possible checks; do eval "$function() { :; }"; done
 for name in "${all_parts[@]}"; do run "$name"; done`, "ZOOKEEPER_CONNECT=unused")
 	if code != 0 {
 		t.Fatal(said)

@@ -96,12 +96,30 @@ clients_part() {
   fi
 }
 
-# tests_with_limits runs one test at a time. A unit test with such a limit has the build tag "alone", so that
-# "go test ./..." leaves it out.
-tests_with_limits() {
-  local status=0 packages
+# unit_tests_alone COMMAND... runs the unit tests that have a limit on real time or memory, one at a time. They have the build
+# tag "alone", so that "go test ./..." leaves them out.
+unit_tests_alone() {
+  local packages repeat_with="GOFLAGS=-tags=alone "
   mapfile -t packages < <(grep -rlx --include='*_test.go' '//go:build alone' . | xargs dirname | sort -u)
-  repeat_with="GOFLAGS=-tags=alone " race_test_if_possible -count=1 -p 1 -tags alone -run '^TestAlone' "${packages[@]}" || status=1
+  "$@" -count=1 -p 1 -tags alone -run '^TestAlone' "${packages[@]}"
+}
+
+# smoke_part is the only part of the gate that runs alone, so it also has the unit tests with limits.
+smoke_part() {
+  local status=0
+  unit_tests_alone go_test . || status=1
+  compat -run "$(exactly "$smoke_tests")" . ./cluster || status=1
+  return "$status"
+}
+
+# tests_with_limits runs one test at a time.
+tests_with_limits() {
+  local status=0
+  if has_race_detector; then
+    unit_tests_alone race_test || status=1
+  else
+    report_no_race_detector || status=1
+  fi
   compat -p 1 -parallel 1 -run "$(exactly "$limit_tests")" . ./cluster || status=1
   return "$status"
 }
@@ -138,7 +156,7 @@ run() {
   case $1 in
   unit-plain) part "unit tests" go_test . -p "$packages_at_a_time" -timeout 10m ./... ;;
   unit-race) part "unit tests, -race" unit_tests_with_race ;;
-  smoke) part "smoke tests" compat -run "$(exactly "$smoke_tests")" . ./cluster ;;
+  smoke) part "smoke tests" smoke_part ;;
   checks) part "checks" checks ;;
   zookeeper) part "on Apache ZooKeeper" zookeeper_tests ;;
   clients) clients_part ;;
