@@ -231,7 +231,7 @@ func writeTransactions(t *testing.T, b *harness.Broker, topic string) {
 func waitForTopics(t *testing.T, b *harness.Broker) {
 	t.Helper()
 	admin := kadm.NewClient(franz(t, b, kgo.MetadataMinAge(100*time.Millisecond))) // otherwise the client would return cached metadata
-	poller.Until(t, "the topics have no leaders", func() bool {
+	poller.Until(t, "the topics have leaders", func() bool {
 		topics, err := admin.ListTopics(within(t, 30*time.Second))
 		if err != nil {
 			t.Fatal(err)
@@ -282,7 +282,7 @@ func setDirtyRatio(t *testing.T, b *harness.Broker, ratio string) {
 // segment with an open transaction. It reads this from cleaner-offset-checkpoint.
 func waitForCompaction(t *testing.T, dir string, stable int64) {
 	t.Helper()
-	poller.Until(t, "topics are not compacted to their ends", func() bool {
+	poller.Until(t, "the topics are compacted to their ends", func() bool {
 		checkpoint, err := os.ReadFile(filepath.Join(dir, "cleaner-offset-checkpoint"))
 		if err != nil && !os.IsNotExist(err) {
 			t.Fatal(err)

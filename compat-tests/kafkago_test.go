@@ -31,7 +31,7 @@ func TestKafkaGoReadsCompactedTopic(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	poller.Until(t, "the topic is not compacted to its end", func() bool {
+	poller.Until(t, "the topic is compacted to its end", func() bool {
 		checkpoint, err := os.ReadFile(filepath.Join(dir, "cleaner-offset-checkpoint"))
 		return err == nil && strings.Contains(string(checkpoint), "\ncompacted 0 9\n")
 	})

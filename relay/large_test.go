@@ -104,7 +104,7 @@ func TestLargeRecordsInManyPartitions(t *testing.T) {
 	}
 	c.produce(commits...)
 	live, peak := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}, uint64(0)
-	poll.Until(c, "the copies", func() bool {
+	poll.Within(3*time.Minute).Until(c, "the copies", func() bool {
 		runtime.GC()
 		metrics.Read(live)
 		peak = max(peak, live[0].Value.Uint64())

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -86,15 +87,12 @@ func (m *StreamsMember) request(epoch int32) *kmsg.StreamsGroupHeartbeatRequest 
 }
 
 // send repeats a heartbeat for up to a minute while the group has no coordinator.
-func send(ctx context.Context, client *kgo.Client, req *kmsg.StreamsGroupHeartbeatRequest) (*kmsg.StreamsGroupHeartbeatResponse, error) {
-	deadline := time.Now().Add(time.Minute)
-	for {
-		resp, err := sendOnce(ctx, client, req)
-		if !kerr.IsRetriable(err) || time.Now().After(deadline) {
-			return resp, err
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+func send(ctx context.Context, client *kgo.Client, req *kmsg.StreamsGroupHeartbeatRequest) (resp *kmsg.StreamsGroupHeartbeatResponse, err error) {
+	poll.Every(20 * time.Millisecond).Reaches(func() bool {
+		resp, err = sendOnce(ctx, client, req)
+		return !kerr.IsRetriable(err)
+	})
+	return resp, err
 }
 
 // sendOnce looks for the coordinator itself, because kgo does not route this request.

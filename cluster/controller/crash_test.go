@@ -199,12 +199,12 @@ func (tc *testCluster) reassign(requests ...Reassignment) {
 // copyUntilMoved lets the replicas of a partition get in sync until it has moved.
 func (tc *testCluster) copyUntilMoved(topic string, number int32) {
 	tp := protocol.TopicPartition{Topic: topic, Partition: number}
-	for {
+	poll.Every(100*time.Millisecond).Until(tc.t, "the partition has moved", func() bool {
 		found, err := tc.admin.Topics.Assignments(tc.ctx, []string{topic}, nil)
 		tc.must(err)
 		a := found[0].Partitions[number]
 		if !a.Reassigning() {
-			return
+			return true
 		}
 		known, err := tc.admin.Topics.PartitionStates(tc.ctx, []protocol.TopicPartition{tp})
 		tc.must(err)
@@ -214,8 +214,8 @@ func (tc *testCluster) copyUntilMoved(topic string, number int32) {
 				Topic: topic, Partition: number, ISR: a.Replicas, LeaderEpoch: state.LeaderEpoch, PartitionEpoch: known[0].ZkVersion,
 			}})
 		})
-		time.Sleep(100 * time.Millisecond)
-	}
+		return false
+	})
 }
 
 // checkReplicas returns an error if partitions do not have these replicas, all in sync. The order of

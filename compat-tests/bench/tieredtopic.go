@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // tieredRecord is the size of a record's value in a tieredTopic.
@@ -89,18 +91,24 @@ func (t *tieredTopic) upload() error {
 	const latestTiered = -5
 	partition := []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: latestTiered}}
 	request := &kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: t.name, Partitions: partition}}}
-	for p, deadline := &partition[0].Partition, time.Now().Add(loadLimit); int(*p) < len(t.ends); {
-		answer, err := w.ask(request)
+	deadline := time.Now().Add(loadLimit)
+	for p, end := range t.ends {
+		partition[0].Partition = int32(p)
+		var copied kmsg.ListOffsetsResponseTopicPartition
+		// The pauses are long, because the broker's time for these requests is counted.
+		isUploaded := poll.Within(time.Until(deadline)).Every(100 * time.Millisecond).Reaches(func() bool {
+			var response kmsg.Response
+			if response, err = w.ask(request); err != nil {
+				return true
+			}
+			copied = response.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
+			return copied.Offset >= end-1
+		})
 		if err != nil {
 			return err
 		}
-		switch copied := answer.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]; {
-		case copied.Offset >= t.ends[*p]-1:
-			*p++
-		case time.Now().After(deadline):
-			return fmt.Errorf("%s-%d is not uploaded after %v: offset %d, error code %d", t.name, *p, loadLimit, copied.Offset, copied.ErrorCode)
-		default:
-			time.Sleep(100 * time.Millisecond) // the broker's time for these requests is counted
+		if !isUploaded {
+			return fmt.Errorf("%s-%d is not uploaded after %v: offset %d, error code %d", t.name, p, loadLimit, copied.Offset, copied.ErrorCode)
 		}
 	}
 	return nil

@@ -144,7 +144,7 @@ func (w *diskWorld) awaitUnregistered(gone *harness.Member, running []*harness.M
 func (w *diskWorld) awaitHealthy() {
 	w.t.Helper()
 	w.load.awaitProgress()
-	mirrorPoller.UntilNil(w.t, "all replicas are in sync", func() error {
+	slowPoller.UntilNil(w.t, "all replicas are in sync", func() error {
 		for i, b := range w.brokers {
 			told := describe(w.t.Context(), b, w.load.topics...)
 			if told == nil {
@@ -172,7 +172,7 @@ func (w *diskWorld) checkDisks() {
 				delete(acked, r)
 			}
 		}
-		mirrorPoller.UntilNil(w.t, fmt.Sprintf("broker %d has all records on its disk", m.ID), func() error {
+		slowPoller.UntilNil(w.t, fmt.Sprintf("broker %d has all records on its disk", m.ID), func() error {
 			if lacking := acked.without(recordsOnDisks(w.t, w.load.topics, m)); len(lacking) > 0 {
 				return fmt.Errorf("it lacks:%v", lacking)
 			}

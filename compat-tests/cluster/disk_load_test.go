@@ -103,7 +103,7 @@ func (l *diskLoad) commit(ctx context.Context, committer *kadm.Client, number in
 func (l *diskLoad) awaitProgress() {
 	l.t.Helper()
 	before := l.book.counts()
-	mirrorPoller.UntilNil(l.t, "each partition acknowledges writes", func() error {
+	slowPoller.UntilNil(l.t, "each partition acknowledges writes", func() error {
 		now := l.book.counts()
 		for log := range l.replicas {
 			if now[log] < before[log]+2 {
@@ -138,7 +138,7 @@ func (l *diskLoad) readCommits(groups []string) recordSet {
 	admin := kadm.NewClient(client(l.t, l.cluster.Addrs()))
 	defer admin.Close()
 	var fetched kadm.FetchOffsetsResponses
-	mirrorPoller.UntilNil(l.t, "the committed offsets can be read", func() error {
+	slowPoller.UntilNil(l.t, "the committed offsets can be read", func() error {
 		fetched = admin.FetchManyOffsets(within(l.t, 30*time.Second), groups...)
 		return fetched.Error()
 	})

@@ -85,7 +85,7 @@ func TestMirrorACLsAndQueues(t *testing.T) {
 	}
 	source.command("acl remove --yes --allow-principal User:mirror --cluster --operation Describe")
 	source.command("acl remove --yes --deny-principal User:* --topic jobs --operation Write")
-	mirrorPoller.UntilNil(t, "the ACLs are equal", m.compareACLs)
+	slowPoller.UntilNil(t, "the ACLs are equal", m.compareACLs)
 	settings := target.command("config describe group workers")
 	for _, want := range []string{"share.delivery.count.limit\t7", "share.auto.offset.reset\tearliest"} {
 		if !strings.Contains(settings, want) {

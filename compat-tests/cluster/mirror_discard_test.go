@@ -67,7 +67,7 @@ func (s *site) checkTruncated(before []logView, f forks) {
 	for _, v := range before {
 		for _, broker := range s.cluster.Members {
 			name := fmt.Sprintf("%v on broker %d", v, broker.ID)
-			mirrorPoller.UntilNil(s.t, name+" has the right index", func() error { // the copy and the cleaner go on
+			slowPoller.UntilNil(s.t, name+" has the right index", func() error { // the copy and the cleaner go on
 				replica, err := v.onDisk(broker, false)
 				if err != nil {
 					return err

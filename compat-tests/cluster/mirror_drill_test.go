@@ -130,7 +130,7 @@ func (s *site) readAsGroup(group string, topics ...string) *kgo.Client {
 	s.t.Helper()
 	member := s.newClient(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topics...), kgo.DisableAutoCommit(), kgo.FetchMaxWait(100*time.Millisecond))
 	unread := slices.Clone(topics)
-	mirrorPoller.UntilNil(s.t, group+" has read each topic", func() error {
+	slowPoller.UntilNil(s.t, group+" has read each topic", func() error {
 		member.PollFetches(within(s.t, time.Second)).EachRecord(func(r *kgo.Record) {
 			unread = slices.DeleteFunc(unread, func(topic string) bool { return topic == r.Topic })
 		})

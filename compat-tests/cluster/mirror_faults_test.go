@@ -175,7 +175,7 @@ func (s *site) awaitRecovery() {
 // awaitLeader waits until a broker leads the first partition of a topic.
 func (s *site) awaitLeader(topic string, m *harness.Member) {
 	s.t.Helper()
-	mirrorPoller.UntilNil(s.t, fmt.Sprintf("broker %d leads %s", m.ID, topic), func() error {
+	slowPoller.UntilNil(s.t, fmt.Sprintf("broker %d leads %s", m.ID, topic), func() error {
 		if leader := s.awaitTopic(topic).Partitions[0].Leader; int(leader) != m.ID {
 			return fmt.Errorf("the leader is %d", leader)
 		}
@@ -186,7 +186,7 @@ func (s *site) awaitLeader(topic string, m *harness.Member) {
 // extendFragile writes a batch to the fragile topic, and waits until the target's leader has it.
 func (r *mirrorRound) extendFragile() {
 	r.source.write(newRecords(fragileTopic, 1, firstBatch))
-	mirrorPoller.UntilNil(r.t, fragileTopic+" has caught up", func() error {
+	slowPoller.UntilNil(r.t, fragileTopic+" has caught up", func() error {
 		return checkCaughtUp(r.source.read(fragileTopic)[0], r.target.read(fragileTopic)[0])
 	})
 }

@@ -116,7 +116,7 @@ func (w *fenceWorld) tryWrite(topic string) error {
 
 func (w *fenceWorld) checkStillFollows() {
 	w.t.Helper()
-	mirrorPoller.UntilNil(w.t, "the source takes writes", func() error { return w.tryWrite(fencedTopic) })
+	slowPoller.UntilNil(w.t, "the source takes writes", func() error { return w.tryWrite(fencedTopic) })
 	w.awaitEqual(fencedTopic)
 }
 

@@ -37,7 +37,7 @@ func TestMirrorGroupsUnderOtherCoordinators(t *testing.T) {
 	m.run("create", "--topics", topic)
 	target.awaitOffsets("reset", at(7))
 	target.awaitOffsets("moved", at(7))
-	mirrorPoller.UntilNil(t, "the offsets are compacted", func() error {
+	slowPoller.UntilNil(t, "the offsets are compacted", func() error {
 		target.commit("moved", at(9))
 		target.commit("reset", at(7))
 		var kept, written int64

@@ -111,7 +111,7 @@ func joinAndRead(s *site, groups []*movingGroup) {
 
 func (g *movingGroup) awaitCommits(s *site, views []logView) {
 	s.t.Helper()
-	mirrorPoller.UntilNil(s.t, g.name+" has caught up", func() error {
+	slowPoller.UntilNil(s.t, g.name+" has caught up", func() error {
 		offsets := s.offsets(g.name)
 		if !slices.EqualFunc(offsets, views, func(o kadm.Offset, v logView) bool { return o.At >= v.end }) {
 			return fmt.Errorf("it has the offsets %v", offsets)

@@ -56,7 +56,7 @@ func (m *mirror) awaitGroups(groups ...string) {
 func (m *mirror) awaitRounds(what string, check func() error) {
 	m.t.Helper()
 	defer m.describeAfterFailure()
-	mirrorPoller.UntilNil(m.t, what, func() error {
+	slowPoller.UntilNil(m.t, what, func() error {
 		if check() == nil {
 			return nil
 		}

@@ -199,7 +199,7 @@ func (r *mirrorRound) repeatTrims() {
 			starts = append(starts, kadm.Offset{Topic: topic, Partition: p, At: r.trimmed[partitionName(topic, p)]})
 		}
 	}
-	mirrorPoller.UntilNil(r.t, "the source is trimmed", func() error { return r.source.deleteRecords(starts...) })
+	slowPoller.UntilNil(r.t, "the source is trimmed", func() error { return r.source.deleteRecords(starts...) })
 }
 
 // disturb runs a command twice. The first one is killed. The second one meets a fault of the target, and in half of

@@ -29,8 +29,8 @@ import (
 // mirrorPatience limits each wait.
 const mirrorPatience = 2 * time.Minute
 
-// mirrorPoller has long pauses, because many of its checks start a process.
-var mirrorPoller = poll.Within(mirrorPatience).Every(100 * time.Millisecond)
+// slowPoller has long pauses, because many of its checks start a process.
+var slowPoller = poll.Within(mirrorPatience).Every(100 * time.Millisecond)
 
 func require(t *testing.T, what any, err error) {
 	t.Helper()
@@ -80,7 +80,7 @@ func (s *site) ctx() context.Context { return within(s.t, 30*time.Second) }
 // awaitInSync waits until all brokers know each other, and say that all replicas are in sync.
 func (s *site) awaitInSync() {
 	s.t.Helper()
-	mirrorPoller.UntilNil(s.t, "all replicas are in sync", func() error {
+	slowPoller.UntilNil(s.t, "all replicas are in sync", func() error {
 		for i, b := range s.brokers {
 			m := describe(s.t.Context(), b)
 			if m == nil || len(m.Brokers) < len(s.brokers) {
@@ -113,14 +113,14 @@ func (s *site) metadata(topic string) (kmsg.MetadataResponseTopic, error) {
 
 func (s *site) awaitTopic(topic string) (m kmsg.MetadataResponseTopic) {
 	s.t.Helper()
-	mirrorPoller.UntilNil(s.t, topic+" exists", func() (err error) { m, err = s.metadata(topic); return err })
+	slowPoller.UntilNil(s.t, topic+" exists", func() (err error) { m, err = s.metadata(topic); return err })
 	return m
 }
 
 // createTopic waits for the deletion of an earlier topic with this name.
 func (s *site) createTopic(topic string, partitions int32, settings ...string) {
 	s.t.Helper()
-	mirrorPoller.UntilNil(s.t, topic+" is created", func() error {
+	slowPoller.UntilNil(s.t, topic+" is created", func() error {
 		_, err := s.admin.CreateTopic(s.ctx(), partitions, -1, topicSettings(settings...), topic)
 		return err
 	})
@@ -131,7 +131,7 @@ func (s *site) createTopic(topic string, partitions int32, settings ...string) {
 func (s *site) settings(topic string) map[string]string {
 	s.t.Helper()
 	values := map[string]string{}
-	mirrorPoller.UntilNil(s.t, "the settings of "+topic+" are known", func() error {
+	slowPoller.UntilNil(s.t, "the settings of "+topic+" are known", func() error {
 		described, err := s.admin.DescribeTopicConfigs(s.ctx(), topic)
 		if err != nil {
 			return err
@@ -154,7 +154,7 @@ func (s *site) alter(topic, name, value string) error {
 
 func (s *site) set(topic, name, value string) {
 	s.t.Helper()
-	mirrorPoller.UntilNil(s.t, topic+" takes "+name, func() error { return s.alter(topic, name, value) })
+	slowPoller.UntilNil(s.t, topic+" takes "+name, func() error { return s.alter(topic, name, value) })
 }
 
 // recordNumber makes all values differ.
@@ -205,7 +205,7 @@ func (s *site) begin(records []*kgo.Record) (end func(kgo.TransactionEndTry)) {
 // awaitTransactions waits until the coordinators have completed all transactions.
 func (s *site) awaitTransactions() {
 	s.t.Helper()
-	mirrorPoller.UntilNil(s.t, "all transactions are complete", func() error {
+	slowPoller.UntilNil(s.t, "all transactions are complete", func() error {
 		listed, err := s.admin.ListTransactions(s.ctx(), nil, []string{"Ongoing", "PrepareCommit", "PrepareAbort"})
 		if len(listed) > 0 {
 			return fmt.Errorf("these are not: %v", listed.Sorted())
@@ -220,7 +220,7 @@ func (s *site) awaitCompaction(topic string) {
 		return s.write([]*kgo.Record{{Topic: topic, Key: []byte("last"), Value: []byte("value")}}, kgo.DisableIdempotentWrite())[0]
 	}
 	first := write()
-	mirrorPoller.UntilNil(s.t, topic+" is compacted", func() error {
+	slowPoller.UntilNil(s.t, topic+" is compacted", func() error {
 		write()
 		if hasRecord(s.read(topic)[0].committed, first) {
 			return errors.New("a replaced record is still there")
@@ -236,14 +236,14 @@ func (s *site) deleteRecords(starts ...kadm.Offset) error {
 
 func (s *site) trim(topic string, partition int32, before int64) {
 	s.t.Helper()
-	mirrorPoller.UntilNil(s.t, topic+" is trimmed", func() error {
+	slowPoller.UntilNil(s.t, topic+" is trimmed", func() error {
 		return s.deleteRecords(kadm.Offset{Topic: topic, Partition: partition, At: before})
 	})
 }
 
 func (s *site) commit(group string, offsets ...kadm.Offset) {
 	s.t.Helper()
-	mirrorPoller.UntilNil(s.t, group+" commits", func() error {
+	slowPoller.UntilNil(s.t, group+" commits", func() error {
 		return s.admin.CommitAllOffsets(s.ctx(), group, kadm.OffsetsList(offsets).Offsets())
 	})
 }
@@ -251,7 +251,7 @@ func (s *site) commit(group string, offsets ...kadm.Offset) {
 // offsets returns the committed offsets of a group, in order.
 func (s *site) offsets(group string) (offsets []kadm.Offset) {
 	s.t.Helper()
-	mirrorPoller.UntilNil(s.t, "the offsets of "+group+" are known", func() error {
+	slowPoller.UntilNil(s.t, "the offsets of "+group+" are known", func() error {
 		fetched, err := s.admin.FetchOffsets(s.ctx(), group)
 		if errors.Is(err, kerr.GroupIDNotFound) {
 			return nil
@@ -274,7 +274,7 @@ func (s *site) compareOffsets(group string, want ...kadm.Offset) error {
 
 func (s *site) awaitOffsets(group string, want ...kadm.Offset) {
 	s.t.Helper()
-	mirrorPoller.UntilNil(s.t, "the offsets have followed", func() error { return s.compareOffsets(group, want...) })
+	slowPoller.UntilNil(s.t, "the offsets have followed", func() error { return s.compareOffsets(group, want...) })
 }
 
 // setQuota sets the consumer_byte_rate of a client id. 0 removes it.
@@ -284,7 +284,7 @@ func (s *site) setQuota(clientID string, bytesPerSecond float64) {
 		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &clientID}},
 		Ops:    []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: bytesPerSecond, Remove: bytesPerSecond == 0}},
 	}
-	mirrorPoller.UntilNil(s.t, "the quota of "+clientID+" has changed", func() error {
+	slowPoller.UntilNil(s.t, "the quota of "+clientID+" has changed", func() error {
 		altered, err := s.admin.AlterClientQuotas(s.ctx(), []kadm.AlterClientQuotaEntry{entry})
 		if err != nil {
 			return err

@@ -230,7 +230,7 @@ func (w *sourceWorld) awaitSettings() {
 	copied := regexp.MustCompile(`^(cleanup\.policy|retention\..*|delete\.retention\.ms|m..\.compaction\.lag\.ms|min\.cleanable\.dirty\.ratio|` +
 		`max\.message\.bytes|message\.timestamp\..*|compression\..*|segment\.ms)$`)
 	for _, topic := range w.topics {
-		mirrorPoller.UntilNil(w.t, "the settings of "+topic+" have followed", func() error {
+		slowPoller.UntilNil(w.t, "the settings of "+topic+" have followed", func() error {
 			got, want := w.target.settings(topic), w.source.settings(topic)
 			maps.DeleteFunc(want, func(name, _ string) bool { return !copied.MatchString(name) })
 			want["segment.bytes"], want["min.insync.replicas"] = "5000000", "2"

@@ -107,7 +107,7 @@ func (m *mirror) awaitReason(topic string, heal func()) {
 	defer m.describeAfterFailure()
 	var row mirrorRow
 	await := func(what string, is func() bool) {
-		mirrorPoller.UntilNil(m.t, topic+" "+what, func() error {
+		slowPoller.UntilNil(m.t, topic+" "+what, func() error {
 			if m.t.Failed() { // see watchStandstills
 				m.t.FailNow()
 			}

@@ -68,7 +68,7 @@ func (a *movingApp) count() {
 
 // awaitPurge waits until the application has deleted records in each partition of its repartition topic.
 func (a *movingApp) awaitPurge(beyond []logView) {
-	mirrorPoller.UntilNil(a.site.t, "the repartition topic is purged", func() error {
+	slowPoller.UntilNil(a.site.t, "the repartition topic is purged", func() error {
 		a.Produce(a.site.t)
 		for p, v := range a.site.read(a.Repartition()) {
 			if v.start <= beyond[p].end {

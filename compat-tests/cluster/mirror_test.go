@@ -127,7 +127,7 @@ func (m *mirror) describeAfterFailure() {
 // awaitStopped waits for the state of a partition, which must have stayed as it was.
 func (m *mirror) awaitStopped(before logView, want string) {
 	m.t.Helper()
-	mirrorPoller.UntilNil(m.t, before.topic+" has stopped", func() error {
+	slowPoller.UntilNil(m.t, before.topic+" has stopped", func() error {
 		state := m.state(before.topic)
 		return checkStopped(before, m.target.read(before.topic)[0], state, want)
 	})
@@ -140,7 +140,7 @@ func (m *mirror) awaitCopying(topics ...string) {
 	for _, topic := range topics {
 		for p := range int32(len(m.source.awaitTopic(topic).Partitions)) {
 			want := listOffset(m.t, m.source.client, topic, p, latestOffset).offset
-			mirrorPoller.UntilNil(m.t, partitionName(topic, p)+" follows", func() error {
+			slowPoller.UntilNil(m.t, partitionName(topic, p)+" follows", func() error {
 				if got := listOffset(m.t, m.target.client, topic, p, latestOffset).offset; got < want {
 					return fmt.Errorf("it ends at %d, want %d", got, want)
 				}
@@ -156,7 +156,7 @@ func (m *mirror) awaitEqual(topics ...string) {
 	defer m.describeAfterFailure()
 	for _, topic := range topics {
 		var sources, copies []logView
-		mirrorPoller.UntilNil(m.t, topic+" has caught up", func() (err error) {
+		slowPoller.UntilNil(m.t, topic+" has caught up", func() (err error) {
 			copies, sources = m.target.read(topic), m.source.read(topic)
 			if len(copies) != len(sources) {
 				return fmt.Errorf("it has %d partitions, want %d", len(copies), len(sources))
@@ -184,7 +184,7 @@ func (m *mirror) checkReplicas(original *site, copies []logView) {
 	m.t.Helper()
 	topic, brokers := copies[0].topic, m.target.cluster.Members
 	tiered := m.target.settings(topic)["remote.storage.enable"] == "true"
-	mirrorPoller.UntilNil(m.t, "all replicas have the batches of "+topic, func() error {
+	slowPoller.UntilNil(m.t, "all replicas have the batches of "+topic, func() error {
 		replicas := map[string]logView{}
 		for _, v := range copies {
 			for _, broker := range brokers {

@@ -176,7 +176,7 @@ func TestMirrorSharedPrefix(t *testing.T) {
 			m := newMirror(source, startTieredSite(t, harness.ClusterOptions{Brokers: 1}, store, "both/"))
 			m.refused("bucket or prefix", "create", append(slices.Clip(tieredTarget), "--timeout", "10s")...)
 			m.checkNeverTiered()
-			mirrorPoller.UntilNil(t, "only the source's objects are left", func() error {
+			slowPoller.UntilNil(t, "only the source's objects are left", func() error {
 				if now := objects(); len(keys) == 0 || !slices.Equal(now, keys) {
 					return fmt.Errorf("the store has %d objects, want the same %d as before", len(now), len(keys))
 				}

@@ -76,7 +76,7 @@ func splitBatches(data []byte) (batches []record.Batch, err error) {
 func (s *site) read(topic string) (views []logView) {
 	s.t.Helper()
 	compacted := strings.Contains(s.settings(topic)["cleanup.policy"], "compact")
-	mirrorPoller.UntilNil(s.t, topic+" can be read", func() error {
+	slowPoller.UntilNil(s.t, topic+" can be read", func() error {
 		m, err := s.metadata(topic)
 		if err != nil {
 			return err

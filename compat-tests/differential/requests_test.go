@@ -24,14 +24,11 @@ func (c *conversation) create(name string, partitions int32, configs ...[2]strin
 		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: kv[0], Value: ptr(kv[1])})
 	}
 	req.Topics = append(req.Topics, topic)
-	resp := c.quietly(req).(*kmsg.CreateTopicsResponse)
-	for range 100 { // a topic with this name may still be being deleted
-		if resp.Topics[0].ErrorCode != 36 {
-			break
-		}
-		time.Sleep(pause)
+	var resp *kmsg.CreateTopicsResponse
+	poller.Until(c.t, c.target.name+" has deleted an earlier topic "+name, func() bool {
 		resp = c.quietly(req).(*kmsg.CreateTopicsResponse)
-	}
+		return resp.Topics[0].ErrorCode != kerr.TopicAlreadyExists.Code
+	})
 	if code := resp.Topics[0].ErrorCode; code != 0 {
 		c.t.Fatalf("%s: creation of %s: error code %d", c.target.name, name, code)
 	}

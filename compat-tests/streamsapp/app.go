@@ -127,5 +127,4 @@ func (a App) produce(producer *kgo.Client) error {
 	return producer.ProduceSync(ctx, records...).FirstErr()
 }
 
-// await repeats a check until it returns nil. It fails the test with the last error if the time is up.
 var poller = poll.Within(patience).Every(200 * time.Millisecond)

@@ -65,7 +65,7 @@ func TestLetterCarriesWhatItsTopicHasAccepted(t *testing.T) {
 		}
 	}
 	c.work(1, func(*kgo.Record) kgo.AckStatus { return kgo.AckReject })
-	poll.Until(c, "a lag of 0", func() bool { return c.lag() == 0 })
+	poll.Within(2*time.Minute).Until(c, "a lag of 0", func() bool { return c.lag() == 0 })
 	for _, letter := range c.read("dlq.jobs", 2*len(values)) {
 		if !slices.ContainsFunc(values, func(v []byte) bool { return bytes.Equal(v, letter.Value) }) {
 			t.Errorf("a letter has %d bytes and the headers %q", len(letter.Value), letter.Headers)
