@@ -40,6 +40,9 @@ type frontEnd struct {
 }
 
 func TestFrontEndsAgree(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it sends many changes to three brokers")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		frontEnds := []frontEnd{{name: "the command", send: sendCommand}, {name: "apply", send: sendFile}, {name: "the console", send: sendForm}}
 		host := useHost(t)

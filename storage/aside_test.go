@@ -275,14 +275,16 @@ func TestNoRoomToSetAside(t *testing.T) {
 }
 
 func TestFailedCopyTruncatesNothing(t *testing.T) {
-	c := newAsideCase(t)
-	c.faults.Inject(vfstest.FailOp(vfstest.OpOpen, asidePrefix, syscall.EMFILE))
-	if err := c.log.SetAsideAndTruncateTo(8, false); err == nil || c.log.EndOffset() != 24 {
-		t.Fatalf("the log ends at %d, error %v; want 24 and an error", c.log.EndOffset(), err)
-	}
-	c.faults.Inject(nil)
-	c.check(c.log.SetAsideAndTruncateTo(8, false))
-	c.expect("08-11 12-17 18-23")
+	synctest.Test(t, func(t *testing.T) {
+		c := newAsideCase(t)
+		c.faults.Inject(vfstest.FailOp(vfstest.OpOpen, asidePrefix, syscall.EMFILE))
+		if err := c.log.SetAsideAndTruncateTo(8, false); err == nil || c.log.EndOffset() != 24 {
+			t.Fatalf("the log ends at %d, error %v; want 24 and an error", c.log.EndOffset(), err)
+		}
+		c.faults.Inject(nil)
+		c.check(c.log.SetAsideAndTruncateTo(8, false))
+		c.expect("08-11 12-17 18-23")
+	})
 }
 
 func TestAsideFilesAreRemoved(t *testing.T) {

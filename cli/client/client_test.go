@@ -150,6 +150,9 @@ func TestServerOfAnotherProtocol(t *testing.T) {
 
 // A broker at a limit of connections keeps a new one waiting, or closes it.
 func TestBrokerAtALimitOfConnections(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for five seconds")
+	}
 	for limit, want := range map[string]string{"max.connections": "does not respond", "max.connections.per.ip": "closes connections"} {
 		t.Run(limit, func(t *testing.T) {
 			const places = 20

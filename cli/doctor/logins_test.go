@@ -74,6 +74,9 @@ func (l *lockedLog) String() string {
 
 // Broker 3 comes back with a mistake in its settings, and later without it.
 func TestFailedLoginBetweenBrokers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it starts many clusters with authentication")
+	}
 	plain := func(changes properties) func(*testing.T) (right, wrong properties) {
 		right := withPlain("broker", "s3cr3t")
 		return func(*testing.T) (properties, properties) { return right, with(right, changes) }

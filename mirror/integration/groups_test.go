@@ -196,6 +196,9 @@ func TestRetentionOfCopiedOffsetsBeginsAtTheSwitch(t *testing.T) {
 }
 
 func TestGroupsThatTheSourceHasDeletedExpire(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it simulates more than an hour")
+	}
 	withSites(t, nil, func(t *testing.T, source, target *site) {
 		target.restartWith("offsets.retention.minutes", "1")
 		source.write("a")
