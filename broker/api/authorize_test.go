@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -74,44 +75,46 @@ var withoutRights = []protocol.APIKey{
 // TestRights sends every request in every version: without rights, and with those that its route
 // names. The first must be refused and the second not.
 func TestRights(t *testing.T) {
-	w := newACLWorld(t, nil)
-	w.lead("t", 2, 0)
-	for _, r := range w.routes {
-		if slices.Contains(withoutRights, r.Key) {
-			continue
-		}
-		var granted []string
-		for kind, operations := range r.Rights {
-			for o := acl.Read; o <= acl.DescribeTokens; o++ {
-				if !operations.Has(o) {
-					continue
+	synctest.Test(t, func(t *testing.T) {
+		w := newACLWorld(t, nil)
+		w.lead("t", 2, 0)
+		for _, r := range w.routes {
+			if slices.Contains(withoutRights, r.Key) {
+				continue
+			}
+			var granted []string
+			for kind, operations := range r.Rights {
+				for o := acl.Read; o <= acl.DescribeTokens; o++ {
+					if !operations.Has(o) {
+						continue
+					}
+					name := acl.Any
+					if acl.ResourceType(kind) == acl.Cluster {
+						name = acl.ClusterName
+					}
+					granted = append(granted, acl.ResourceType(kind).String()+":"+name+" "+o.String())
 				}
-				name := acl.Any
-				if acl.ResourceType(kind) == acl.Cluster {
-					name = acl.ClusterName
+			}
+			if len(granted) == 0 {
+				t.Errorf("the route of %s names no rights", r.Key)
+				continue
+			}
+			for version := r.Min; version <= r.Max; version++ {
+				w.allow()
+				if codes := refusals(w.ask(r.Key, version)); len(codes) == 0 && !leavesOut(r.Key, version) {
+					t.Errorf("%s version %d is not refused", r.Key, version)
 				}
-				granted = append(granted, acl.ResourceType(kind).String()+":"+name+" "+o.String())
+				if len(w.topics.created)+len(w.topics.deleted)+len(w.topics.grown)+len(w.topics.ops)+len(w.topics.auto)+len(w.users.altered) > 0 {
+					t.Fatalf("%s version %d has an effect", r.Key, version)
+				}
+				w.allow(granted...)
+				if codes := refusals(w.ask(r.Key, version)); len(codes) > 0 {
+					t.Errorf("%s version %d is refused with %v, although %v are allowed", r.Key, version, codes, granted)
+				}
+				*w.topics, w.users = fakeTopics{w: w.world, own: map[string]map[string]string{}}, fakeUsers{}
 			}
 		}
-		if len(granted) == 0 {
-			t.Errorf("the route of %s names no rights", r.Key)
-			continue
-		}
-		for version := r.Min; version <= r.Max; version++ {
-			w.allow()
-			if codes := refusals(w.ask(r.Key, version)); len(codes) == 0 && !leavesOut(r.Key, version) {
-				t.Errorf("%s version %d is not refused", r.Key, version)
-			}
-			if len(w.topics.created)+len(w.topics.deleted)+len(w.topics.grown)+len(w.topics.ops)+len(w.topics.auto)+len(w.users.altered) > 0 {
-				t.Fatalf("%s version %d has an effect", r.Key, version)
-			}
-			w.allow(granted...)
-			if codes := refusals(w.ask(r.Key, version)); len(codes) > 0 {
-				t.Errorf("%s version %d is refused with %v, although %v are allowed", r.Key, version, codes, granted)
-			}
-			*w.topics, w.users = fakeTopics{w: w.world, own: map[string]map[string]string{}}, fakeUsers{}
-		}
-	}
+	})
 }
 
 // leavesOut reports whether a response has no error code, and leaves out what the sender may not see.

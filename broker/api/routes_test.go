@@ -2,6 +2,7 @@ package api
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -118,28 +119,30 @@ func TestApiVersionsRefusesNames(t *testing.T) {
 // response with kmsg's encoding. The test sends each request with empty arrays and with
 // elements.
 func TestEveryVersionIsAnswered(t *testing.T) {
-	w := newWorld(t)
-	w.lead("t", 2, 0)
-	for _, r := range w.routes {
-		if r.Key == protocol.Envelope {
-			continue // the connection is closed
-		}
-		for version := r.Min; version <= r.Max; version++ {
-			for _, fill := range []bool{false, true} {
-				req := kmsg.RequestForKey(int16(r.Key))
-				if d, ok := req.(interface{ Default() }); ok {
-					d.Default()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.lead("t", 2, 0)
+		for _, r := range w.routes {
+			if r.Key == protocol.Envelope {
+				continue // the connection is closed
+			}
+			for version := r.Min; version <= r.Max; version++ {
+				for _, fill := range []bool{false, true} {
+					req := kmsg.RequestForKey(int16(r.Key))
+					if d, ok := req.(interface{ Default() }); ok {
+						d.Default()
+					}
+					if p, ok := req.(*kmsg.ProduceRequest); ok {
+						p.Acks = 1 // with 0, the default, there is no answer
+					}
+					if _, always := req.(*kmsg.DescribeACLsRequest); fill || always {
+						fillRequest(req)
+					}
+					call[kmsg.Response](w, version, req)
 				}
-				if p, ok := req.(*kmsg.ProduceRequest); ok {
-					p.Acks = 1 // with 0, the default, there is no answer
-				}
-				if _, always := req.(*kmsg.DescribeACLsRequest); fill || always {
-					fillRequest(req)
-				}
-				call[kmsg.Response](w, version, req)
 			}
 		}
-	}
+	})
 }
 
 // fillRequest adds elements to a request's arrays.
