@@ -195,7 +195,7 @@ func TestOnlyOneOfTwoPlansBegins(t *testing.T) {
 		}
 		impatient := moves.Cluster{Client: cl.Client, Timeout: time.Second}
 		if err := impatient.WithLock(t.Context(), func() error { return nil }); err == nil || !strings.Contains(err.Error(), "another command is starting moves") {
-			t.Errorf("beside the lock of another command, the error is %v", err)
+			t.Errorf("the error is %v, want that another command is starting moves", err)
 		}
 		decode[cluster.EndedMoves](t, "cluster", "cancel", "--json")
 		if got := run(t, "", "config", "describe", "broker"); got.code != 0 || strings.Contains(got.out, "gracchus.moves") || strings.Contains(got.out, "throttled") {

@@ -114,16 +114,13 @@ func (c cluster) untilComplete() error {
 	ctx, cancel := context.WithTimeout(context.Background(), settleLimit)
 	defer cancel()
 	for _, w := range witnesses {
-		knowsAll := poll.Within(settleLimit).Reaches(func() bool {
-			var m *kmsg.MetadataResponse
-			m, err = w.describe(ctx)
-			return err != nil || len(m.Brokers) >= len(c)
-		})
-		if err != nil {
-			return err
-		}
-		if !knowsAll {
-			return fmt.Errorf("a broker does not know all %d brokers after %v", len(c), settleLimit)
+		for known := 0; known < len(c); {
+			m, err := w.describe(ctx)
+			if err != nil {
+				return err
+			}
+			known = len(m.Brokers)
+			time.Sleep(10 * time.Millisecond)
 		}
 	}
 	return nil

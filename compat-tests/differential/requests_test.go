@@ -25,7 +25,7 @@ func (c *conversation) create(name string, partitions int32, configs ...[2]strin
 	}
 	req.Topics = append(req.Topics, topic)
 	var resp *kmsg.CreateTopicsResponse
-	poller.Until(c.t, c.target.name+" has deleted an earlier topic "+name, func() bool {
+	poll.Within(5*time.Second).Every(pause).Until(c.t, c.target.name+" has deleted an earlier topic "+name, func() bool {
 		resp = c.quietly(req).(*kmsg.CreateTopicsResponse)
 		return resp.Topics[0].ErrorCode != kerr.TopicAlreadyExists.Code
 	})

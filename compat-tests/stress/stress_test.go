@@ -217,7 +217,7 @@ func TestStress(t *testing.T) {
 		shows []string
 	}{
 		{only: "TestSteady", shows: []string{strings.Repeat("p TestSteady\n", 5), "5 runs have passed. Of 1 tests, 1 have always passed"}},
-		{only: "TestSkips|TestElsewhere", fails: true, shows: []string{"2 were skipped", "none of these tests has run to its end"}},
+		{only: "TestSkips|TestElsewhere", fails: true, shows: []string{"0 runs have passed.", "2 were skipped", "none of these tests has run to its end"}},
 		{only: "TestSkips|TestSteady", shows: []string{"5 runs have passed.", "1 were skipped"}},
 		{only: "TestHangs", limit: time.Second, fails: true, shows: []string{"0 have failed", "1 had no complete run"}},
 		{only: "TestExits", fails: true, shows: []string{"FAILED: p TestExits"}},

@@ -50,7 +50,7 @@ func newSite(t *testing.T, h *simulator.Host, address string) *site {
 	return s
 }
 
-// newClusterSites returns a source, and two brokers of one target cluster by their ids. Both get these further properties.
+// newClusterSites returns a source, and two brokers of one target cluster by their ids. The target also gets the properties.
 func newClusterSites(t *testing.T, properties map[string]string) (source *site, members map[int32]*site) {
 	z := simulator.NewHostZooKeeper(t, simulator.NewHost())
 	z.Start()

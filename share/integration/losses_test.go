@@ -2,6 +2,7 @@ package integration
 
 import (
 	"log/slog"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -39,7 +40,8 @@ func TestRetentionUnderAQueueWithoutWorkers(t *testing.T) {
 		if err := w.Flush(); err != nil || !strings.Contains(out.String(), want) {
 			t.Errorf("the metrics are %q, error %v", &out, err)
 		}
-		if strings.Count(log.String(), "has removed records") != 1 || !log.Contains("group=behind partition=jobs-0 records=3 workers=0") {
+		losses := regexp.MustCompile(`.*has removed records.*`).FindAllString(log.String(), -1)
+		if len(losses) != 1 || !strings.Contains(losses[0], "group=behind partition=jobs-0 records=3 workers=0") {
 			t.Errorf("the log should name the loss of the group \"behind\" once:\n%s", log)
 		}
 	})
