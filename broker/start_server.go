@@ -102,6 +102,7 @@ func (p *parts) routes() ([]server.Route, error) {
 	p.topics, err = topics.New(topics.Config{
 		Internal:           coordinators.InternalTopic,
 		CheckNewPartitions: p.review.CheckNewPartitions,
+		FilesIgnoreCase:    p.store.Directories.IgnoreCase(),
 		LostRelay:          p.review.LostRelay,      // says which relay topics have lost their settings in a restore
 		CheckOwnStore:      p.tiering.CheckOwnStore, // called only for tiered topics, which are refused earlier if p.tiering is nil
 		Peers:              p.peers,

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
@@ -31,6 +33,9 @@ var errNotDeleted = fmt.Errorf("not deleted yet: %w", errStalled)
 
 // planDeletion adds c, which has this index in the request, to the deletion of its log directory.
 func (r *Roles) planDeletion(deletions deletionsByDir, index int, c StopChange) error {
+	if err := r.checkOwner(c.Partition); err != nil {
+		return err
+	}
 	if _, running := r.deleting.LoadOrStore(c.Partition, true); running { // an earlier request's deletion still waits for the disk
 		return errNotDeleted
 	}
@@ -45,6 +50,22 @@ func (r *Roles) planDeletion(deletions deletionsByDir, index int, c StopChange) 
 	}
 	deletions[dir].add(index, c)
 	return nil
+}
+
+// checkOwner returns an error if the log under tp's name has the id of another topic that exists. Such a log must not be deleted.
+// A broker that has let two topics share a directory can leave one behind, on a file system that ignores case.
+func (r *Roles) checkOwner(tp protocol.TopicPartition) error {
+	log, ok := r.store.Log(tp)
+	if !ok {
+		return nil
+	}
+	owner, exists := r.shared.view.Snapshot().TopicByID(log.Metadata.TopicID())
+	if !exists || owner.Name == tp.Topic {
+		return nil
+	}
+	rightName := protocol.TopicPartition{Topic: owner.Name, Partition: tp.Partition}
+	return fmt.Errorf("%s has the id of the topic %s, so it is not deleted; stop the broker, and rename the directory to %v: %w",
+		log.Dir(), owner.Name, rightName, kerr.InconsistentTopicID)
 }
 
 // deleteInAllDirs ends roles and deletes their logs, with one operation for each directory. It stores the results in errs,

@@ -30,7 +30,7 @@ type StopChange struct {
 // StopReplicas stops replicas and deletes them if requested. err rejects the whole request and
 // wraps kerr.StaleControllerEpoch. Otherwise errs has one entry for each change. An entry is nil also
 // if there was nothing to delete. Errors wrap kerr.FencedLeaderEpoch if the request is older
-// than the role, or KafkaStorageError.
+// than the role, InconsistentTopicID if the log belongs to another topic, or KafkaStorageError.
 func (r *Roles) StopReplicas(ctx context.Context, controllerEpoch int32, changes []StopChange) (errs []error, err error) {
 	if err := r.ObserveController(controllerEpoch); err != nil {
 		return nil, err

@@ -30,6 +30,9 @@ func (r *Roles) announceDeletions(ctx context.Context, changes []StopChange) map
 		if done || !c.deletesTopic() || r.shared.guards.isStray(c.Partition) {
 			continue
 		}
+		if r.checkOwner(c.Partition) != nil {
+			continue // the log has the id of another topic, whose remote segments must stay
+		}
 		id := r.tieredTopicID(c.Partition)
 		if id.IsZero() {
 			continue

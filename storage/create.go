@@ -19,7 +19,7 @@ import (
 //
 // id is the topic's id, or zero if the controller sent none. Errors: kerr.InconsistentTopicID
 // if the existing log belongs to an earlier topic of the same name, kerr.InvalidTopicException
-// if the name is too long for a directory, kerr.KafkaStorageError.
+// if the name is too long for a directory or leads to that of another topic, kerr.KafkaStorageError.
 func (s *Store) Create(tp protocol.TopicPartition, id protocol.TopicID, cfg *config.Topic, isNew bool) (*commitlog.Log, error) {
 	return s.findOrCreate(tp, id, cfg, origin{isNewOnBroker: isNew, partitionExisted: !isNew})
 }
@@ -48,7 +48,7 @@ func (s *Store) findOrCreate(tp protocol.TopicPartition, id protocol.TopicID, cf
 	}
 	defer release()
 	if pl == nil {
-		if pl, err = s.create(tp, cfg, past); err != nil {
+		if pl, err = s.create(tp, id, cfg, past); err != nil {
 			return nil, fmt.Errorf("create partition %v: %w", tp, err)
 		}
 	}
@@ -63,7 +63,7 @@ func (s *Store) findOrCreate(tp protocol.TopicPartition, id protocol.TopicID, cf
 
 // create creates a log. If the best directory fails or is full, it tries the next one. The
 // caller has claimed tp.
-func (s *Store) create(tp protocol.TopicPartition, cfg *config.Topic, past origin) (*partitionLog, error) {
+func (s *Store) create(tp protocol.TopicPartition, id protocol.TopicID, cfg *config.Topic, past origin) (*partitionLog, error) {
 	if !past.isNewOnBroker && s.Directories.anyOffline() {
 		return nil, errMayBeOffline
 	}
@@ -83,7 +83,7 @@ func (s *Store) create(tp protocol.TopicPartition, cfg *config.Topic, past origi
 		if d == nil {
 			break
 		}
-		pl, err := s.createIn(d, tp, cfg, commitlog.Options{HighWatermark: committed, PartitionExisted: past.partitionExisted})
+		pl, err := s.createIn(d, tp, id, cfg, commitlog.Options{HighWatermark: committed, PartitionExisted: past.partitionExisted})
 		if err == nil {
 			s.table.add(pl)
 			s.Placement.forgetLostLog(tp)
@@ -110,11 +110,16 @@ func (s *Store) create(tp protocol.TopicPartition, cfg *config.Topic, past origi
 
 // createIn creates a log in one directory. If the partition has a doubt, it first saves the doubts in the directory's file. After a
 // crash, nothing else would show that the new log replaces a lost one.
-func (s *Store) createIn(d *directory, tp protocol.TopicPartition, cfg *config.Topic, o commitlog.Options) (*partitionLog, error) {
+func (s *Store) createIn(
+	d *directory, tp protocol.TopicPartition, id protocol.TopicID, cfg *config.Topic, o commitlog.Options,
+) (*partitionLog, error) {
+	if err := d.checkNameIsFree(tp, id); err != nil {
+		return nil, err
+	}
 	if s.Doubts.Of(tp) != replicastatus.NoDoubt {
 		if err := s.Doubts.saveIfFileLacksDoubt(d); err != nil {
 			return nil, err
 		}
 	}
-	return s.opener.create(d, tp.String(), tp, protocol.TopicID{}, cfg, o) // findOrCreate sets the topic id afterwards
+	return s.opener.create(d, tp.String(), tp, id, cfg, o)
 }

@@ -39,6 +39,8 @@ type directory struct {
 	meta    Meta // the content of meta.properties; set during start-up, by one goroutine
 	hasMeta bool
 
+	ignoresCase bool // the file system takes Orders-0 and orders-0 for the same name; set during start-up
+
 	// These fields serve the start and the stop of the store, and the placement of partitions.
 	lastStopClean  bool         // the clean-shutdown marker existed at the start
 	loaded         atomic.Bool  // every log has been opened

@@ -31,6 +31,10 @@ func (d *directory) prepare() error {
 		return nil
 	}
 	d.lock = lock
+	if err := d.detectCase(); err != nil {
+		d.fail(err)
+		return nil
+	}
 	d.space.readReserve()
 	if err := d.aside.load(); err != nil { // lists the directory to find the files with saved records
 		d.fail(fmt.Errorf("list: %w", err))

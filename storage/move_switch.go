@@ -69,6 +69,10 @@ func (m *Move) checkReady(current *partitionLog) error {
 
 // promoteFuture is step 1. It gives the future log the partition's name, and the current log's offsets and producer states.
 func (m *Move) promoteFuture() error {
+	// Another topic may have taken the name during the copy.
+	if err := m.to.dir.checkNameIsFree(m.to.tp, m.to.log.Metadata.TopicID()); err != nil {
+		return err
+	}
 	futurePath := m.to.log.Dir()
 	if err := m.to.log.Rename(m.to.dir.join(m.to.tp.String())); err != nil {
 		return err

@@ -27,8 +27,8 @@ type Mover struct {
 // another directory that is under way is cancelled. If the partition is in this directory already,
 // there is nothing to do, and the result is nil.
 //
-// Errors wrap kerr.LogDirNotFound, InvalidTopicException if the name is too long for a future log,
-// UnknownTopicOrPartition if the partition is not here, or KafkaStorageError: a log directory is
+// Errors wrap kerr.LogDirNotFound, InvalidTopicException if the name is too long for a future log or leads to the directory of another
+// topic, UnknownTopicOrPartition if the partition is not here, or KafkaStorageError: a log directory is
 // offline, or the target has no room.
 func (mv *Mover) Begin(tp protocol.TopicPartition, path string) (*Move, error) {
 	if err := CheckFutureName(tp); err != nil {
@@ -75,6 +75,9 @@ func (mv *Mover) createFuture(current *partitionLog, target *directory) (*Move, 
 	if mv.dirs.anyOffline() {
 		// The offline directory could already have a future log of this partition.
 		return nil, fmt.Errorf("a log directory is offline: %w", kerr.KafkaStorageError)
+	}
+	if err := target.checkNameIsFree(current.tp, current.log.Metadata.TopicID()); err != nil {
+		return nil, err
 	}
 	if err := mv.checkSpace(current, target); err != nil {
 		return nil, err

@@ -2,6 +2,7 @@ package topics
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -36,7 +37,12 @@ func (m *Manager) AutoCreate(ctx context.Context, name string) error {
 	}
 	const validateOnly = false
 	results := m.createBatch(ctx, []CreateRequest{m.autoCreateRequest(name)}, m.newTieringCheck(ctx), validateOnly)
-	return results[0].Err
+	err := results[0].Err
+	// The name is valid, so it collides with another one. A Metadata response has no text that could say so.
+	if errors.Is(err, kerr.InvalidTopicException) && m.collisionLines.Allow() {
+		m.cfg.Logger.Warn("cannot create a topic for a client", "topic", name, "err", err, "suppressed", m.collisionLines.Suppressed())
+	}
+	return err
 }
 
 // startCreating marks a topic as being created. It returns false if it is marked already.

@@ -6,28 +6,41 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// collisionKey returns the same key for topic names that collide. Names collide if they differ only in '.' and '_', because
-// their metrics would have the same names.
-func collisionKey(name string) string { return strings.ReplaceAll(name, ".", "_") }
+// Two topic names can collide in two ways:
+//   - They differ only in '.' and '_'. Their metrics would have the same names, so Kafka forbids that.
+//   - They differ only in case, and the file system ignores case. Their partitions would have the same directories.
 
-// canCollide reports whether there are other names with the same key.
-func canCollide(name string) bool { return strings.ContainsAny(name, "._") }
+// metricName returns a topic's name as Kafka's metrics have it.
+func metricName(name string) string { return strings.ReplaceAll(name, ".", "_") }
+
+// collisionKey returns the same key for all names that may collide.
+func collisionKey(name string) string { return strings.ToLower(metricName(name)) }
 
 // collisionIndex finds the topics whose names collide with a new one. It is safe for concurrent use.
 type collisionIndex struct {
 	reading chan struct{} // a semaphore with one slot, which guards list
 	list    *zkmeta.TopicList
 
+	ignoreCase bool // the file system ignores case
+
 	mu    sync.Mutex
 	byKey map[string][]string // only names that can collide
 }
 
-func newCollisionIndex(list *zkmeta.TopicList) *collisionIndex {
-	return &collisionIndex{reading: make(chan struct{}, 1), list: list}
+func newCollisionIndex(list *zkmeta.TopicList, ignoreCase bool) *collisionIndex {
+	return &collisionIndex{reading: make(chan struct{}, 1), list: list, ignoreCase: ignoreCase}
+}
+
+// canCollide reports whether there are names that collide with this one.
+func (x *collisionIndex) canCollide(name string) bool {
+	return x.ignoreCase || strings.ContainsAny(name, "._")
 }
 
 // refresh updates the index with the topics that were created and deleted since the last call.
@@ -53,10 +66,32 @@ func (x *collisionIndex) refresh(ctx context.Context) error {
 		}
 	}
 	for _, name := range changes.Created {
-		if canCollide(name) {
+		if x.canCollide(name) {
 			key := collisionKey(name)
 			x.byKey[key] = append(x.byKey[key], name)
 		}
+	}
+	return nil
+}
+
+// check returns an error if a topic had this name or a colliding one at the last refresh.
+func (x *collisionIndex) check(name string) error {
+	similar := x.find(name)
+	if slices.Contains(similar, name) {
+		return alreadyExists(name)
+	}
+	var sameMetrics []string
+	for _, other := range similar {
+		if x.ignoreCase && strings.EqualFold(other, name) {
+			return apierror.New(kerr.InvalidTopicException, "Topic '%s' collides with the existing topic '%s'. The file system of "+
+				"the broker ignores case, so both would have the same directories. Choose a name that differs in more than case.", name, other)
+		}
+		if metricName(other) == metricName(name) {
+			sameMetrics = append(sameMetrics, other)
+		}
+	}
+	if len(sameMetrics) > 0 {
+		return apierror.New(kerr.InvalidTopicException, "Topic '%s' collides with existing topics: %s", name, strings.Join(sameMetrics, ", "))
 	}
 	return nil
 }
@@ -72,8 +107,8 @@ func (x *collisionIndex) find(name string) []string {
 const maxBatch = 256
 
 // nextBatch returns n so that the topics in requests[:n] can be created at the same time. The index cannot show collisions
-// within such a batch. The batch therefore ends before a name that collides with an earlier one in it. The earlier topic is
-// then created first, and the later one is refused in the next batch.
+// within such a batch. The batch therefore ends before a name that may collide with an earlier one in it. The earlier topic is
+// then created first, and the later one is checked in the next batch.
 func nextBatch(requests []CreateRequest) int {
 	keys := map[string]bool{}
 	for i, r := range requests {

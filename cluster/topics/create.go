@@ -18,7 +18,7 @@ func (m *Manager) Create(ctx context.Context, requests []CreateRequest, timeout 
 	results := make([]CreateResult, 0, len(requests))
 	tiering := m.newTieringCheck(ctx) // asks the brokers at most once whether they have tiered storage
 	for left := requests; len(left) > 0; {
-		// Names collide if they differ only in "." and "_". A batch has no two such names, so its topics can be created at the same time.
+		// No two names of a batch collide, so its topics can be created at the same time.
 		n := nextBatch(left)
 		results = append(results, m.createBatch(ctx, left[:n], tiering, validateOnly)...)
 		left = left[n:]

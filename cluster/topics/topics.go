@@ -19,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -32,6 +33,8 @@ type Config struct {
 	Internal func(cfg *config.Broker, topic string) (Internal, bool)
 	// CheckNewPartitions returns an error if a topic must not be created or expanded now. Optional.
 	CheckNewPartitions func(topic string) error
+	// FilesIgnoreCase means that the file system of a log directory ignores the case of names.
+	FilesIgnoreCase bool
 	// LostRelay reports whether a topic was a relay topic, but has lost its relay settings in a restore of the metadata. Optional.
 	LostRelay func(topic string) bool
 	// CheckOwnStore returns an error if another cluster may keep a topic with this id in the same tiered storage as this
@@ -49,8 +52,10 @@ type Manager struct {
 	zk         *zkmeta.Client
 	view       *cluster.View // this broker's cached metadata of the cluster
 	settings   *config.Settings
-	collisions *collisionIndex               // finds names that differ only in '.' and '_', which Kafka forbids
+	collisions *collisionIndex               // finds names that are too similar to those of existing topics
 	mirrors    atomic.Pointer[parsedMirrors] // caches the definitions of the mirrors, which are parsed from settings
+
+	collisionLines loglimit.Limit // for topics that AutoCreate refuses because their names collide
 
 	mu       sync.Mutex
 	creating map[string]bool // the topics that are being created automatically; guarded by mu
@@ -76,7 +81,7 @@ func New(cfg Config, zk *zkmeta.Client, view *cluster.View, settings *config.Set
 		zk:         zk,
 		view:       view,
 		settings:   settings,
-		collisions: newCollisionIndex(zk.Topics.NewList()),
+		collisions: newCollisionIndex(zk.Topics.NewList(), cfg.FilesIgnoreCase),
 		creating:   map[string]bool{},
 	}, nil
 }

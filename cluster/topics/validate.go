@@ -33,9 +33,8 @@ func ValidateName(name string) error {
 	return apierror.New(kerr.InvalidTopicException, "Topic name is invalid: %s", reason)
 }
 
-// checkName rejects a name for a new topic that is invalid, or whose topic is being deleted. It also rejects a name that "collides"
-// with an existing one: names that differ only in '.' and '_', such as a.b and a_b, would have the same metric names. refresh brings
-// m.collisions, the index of such names, up to date.
+// checkName rejects a name for a new topic that is invalid, or whose topic is being deleted. It also rejects a name that collides
+// with an existing one, see collisions.go. refresh brings m.collisions up to date.
 func (m *Manager) checkName(ctx context.Context, name string, refresh func() error) error {
 	if err := ValidateName(name); err != nil {
 		return err
@@ -47,20 +46,13 @@ func (m *Manager) checkName(ctx context.Context, name string, refresh func() err
 	if deleting {
 		return apierror.New(kerr.TopicAlreadyExists, "Topic '%s' is marked for deletion.", name)
 	}
-	if !canCollide(name) { // it has no '.' or '_'
+	if !m.collisions.canCollide(name) {
 		return nil // an existing topic of this name is detected later, when the creation of its znode fails
 	}
 	if err := refresh(); err != nil {
 		return err
 	}
-	colliding := m.collisions.find(name)
-	if slices.Contains(colliding, name) {
-		return alreadyExists(name)
-	}
-	if len(colliding) > 0 {
-		return apierror.New(kerr.InvalidTopicException, "Topic '%s' collides with existing topics: %s", name, strings.Join(colliding, ", "))
-	}
-	return nil
+	return m.collisions.check(name)
 }
 
 // checkAssignment validates the assignment in a request. Partitions must be numbered from 0

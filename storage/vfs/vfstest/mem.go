@@ -35,6 +35,7 @@ type Mem struct {
 	capacity      int64 // in bytes, if limited
 	used          int64 // bytes in use, see mem_space.go
 	limited       bool  // SetCapacity was called, so operations fail when the capacity is used up
+	ignoresCase   bool  // see NewMemIgnoringCase
 }
 
 // memNode is a file or a directory. A removed file exists as long as it is open.
@@ -71,6 +72,14 @@ func NewMem() *Mem {
 	return &Mem{root: newMemDir(), locks: map[*memNode]bool{}, usable: 1 << 40, total: 1 << 40}
 }
 
+// NewMemIgnoringCase is like NewMem, but the file system behaves like that of macOS. A name keeps the case with which it was
+// created, and matches in any case.
+func NewMemIgnoringCase() *Mem {
+	m := NewMem()
+	m.ignoresCase = true
+	return m
+}
+
 func newMemDir() *memNode {
 	return &memNode{perm: fs.ModeDir | 0o755, mtime: time.Now(), names: map[string]*memNode{}, disk: map[string]*memNode{}}
 }
@@ -95,6 +104,19 @@ func (m *Mem) OpenFiles() int {
 
 func clean(name string) string { return path.Clean("/" + name) }
 
+// spelling returns the name in dir that matches name. It returns name if there is none.
+func (m *Mem) spelling(dir *memNode, name string) string {
+	if !m.ignoresCase {
+		return name
+	}
+	for existing := range dir.names {
+		if strings.EqualFold(existing, name) {
+			return existing
+		}
+	}
+	return name
+}
+
 // find returns the node with this name, or nil.
 func (m *Mem) find(name string) *memNode {
 	n := m.root
@@ -102,10 +124,10 @@ func (m *Mem) find(name string) *memNode {
 		if part == "" {
 			continue
 		}
-		if !n.isDir() || n.names[part] == nil {
+		n = n.names[m.spelling(n, part)] // a file has no names
+		if n == nil {
 			return nil
 		}
-		n = n.names[part]
 	}
 	return n
 }
@@ -114,10 +136,10 @@ func (m *Mem) find(name string) *memNode {
 func (m *Mem) parent(name string) (dir *memNode, base string) {
 	d, base := path.Split(clean(name))
 	dir = m.find(d)
-	if dir != nil && !dir.isDir() {
-		dir = nil
+	if dir == nil || !dir.isDir() {
+		return nil, base
 	}
-	return dir, base
+	return dir, m.spelling(dir, base)
 }
 
 func pathError(op, name string, err error) error {
@@ -186,7 +208,7 @@ func (m *Mem) MkdirAll(name string, perm fs.FileMode) error {
 		if part == "" {
 			continue
 		}
-		next := n.names[part]
+		next := n.names[m.spelling(n, part)]
 		if next == nil {
 			if !m.fits(nameCost(len(n.names)) + pageSize) { // the name, and the first page of the new directory
 				return pathError("mkdir", name, vfs.ErrNoSpace)

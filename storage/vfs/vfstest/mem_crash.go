@@ -87,6 +87,7 @@ func (m *Mem) Kill() *Mem {
 // successor returns a file system of the same size with another tree.
 func (m *Mem) successor(root *memNode) *Mem {
 	s := &Mem{root: root, locks: map[*memNode]bool{}, usable: m.usable, total: m.total, capacity: m.capacity, limited: m.limited}
+	s.ignoresCase = m.ignoresCase
 	s.recount(root)
 	return s
 }
