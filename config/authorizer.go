@@ -41,9 +41,11 @@ var authorizerProperties = []property{
 func overriddenZooKeeperProperty(name string) string {
 	base, ok := strings.CutPrefix(name, "authorizer.")
 	switch {
+	case !ok:
+		return ""
 	case base == "zookeeper.url": // the address is called authorizer.zookeeper.url, and not authorizer.zookeeper.connect
 		return "zookeeper.connect"
-	case ok && strings.HasPrefix(base, "zookeeper.") && base != "zookeeper.connect" && brokerTable.byName[base] != nil:
+	case strings.HasPrefix(base, "zookeeper.") && base != "zookeeper.connect" && brokerTable.byName[base] != nil:
 		return base
 	}
 	return ""
@@ -77,9 +79,24 @@ func authorizerOf(v values, given map[string]string, java JVM, cluster *ZooKeepe
 		}
 		a.SuperUsers = append(a.SuperUsers, p)
 	}
+	if err := checkBareURL(given); err != nil {
+		return a, err
+	}
 	var err error
 	a.ZooKeeper, err = aclZooKeeperOf(v, given, java, cluster)
 	return a, err
+}
+
+// checkBareURL refuses zookeeper.url without the prefix "authorizer.", if it is unclear where the ACLs are meant to be. The
+// property is unknown, but earlier releases stored the ACLs at its address. Ignoring it could drop all those ACLs.
+func checkBareURL(given map[string]string) error {
+	bare := trim(given["zookeeper.url"])
+	_, hasPrefixed := given["authorizer.zookeeper.url"]
+	if bare == "" || hasPrefixed || bare == trim(given["zookeeper.connect"]) {
+		return nil
+	}
+	return errors.New("zookeeper.url is no property of a broker. If the ACLs are at this address, rename it to " +
+		"authorizer.zookeeper.url. If they are at zookeeper.connect, remove it")
 }
 
 // aclZooKeeperOf returns the settings of a separate ZooKeeper for the ACLs, or nil if they are in the cluster's. It copies both maps,

@@ -3,6 +3,7 @@ package config
 import (
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/security"
@@ -43,5 +44,28 @@ func TestAuthorizer(t *testing.T) {
 	_, report, err = Parse(map[string]string{"zookeeper.connect": "h:1", "super.users": "User:a"})
 	if err != nil || len(report.Warnings) != 1 {
 		t.Errorf("without an authorizer: %+v, %v", report, err)
+	}
+}
+
+func TestBareZooKeeperURLMovesNoACLs(t *testing.T) {
+	given := map[string]string{"zookeeper.connect": "h:1", "zookeeper.url": "i:2"}
+	if _, report, err := Parse(given); err != nil || !slices.Equal(report.Unknown, []string{"zookeeper.url"}) {
+		t.Errorf("without an authorizer: unknown properties %q, error %v", report.Unknown, err)
+	}
+
+	given["authorizer.class.name"] = aclAuthorizer
+	if _, _, err := Parse(given); err == nil || !strings.Contains(err.Error(), "rename it to authorizer.zookeeper.url") {
+		t.Errorf("with an authorizer: error %v, want a refusal", err)
+	}
+
+	given["zookeeper.url"] = "h:1"
+	if s, _, err := Parse(given); err != nil || s.Broker().Authorizer.ZooKeeper != nil {
+		t.Errorf("with the address of the cluster: error %v, want the ACLs in the cluster's ZooKeeper", err)
+	}
+
+	given["zookeeper.url"] = "i:2"
+	given["authorizer.zookeeper.url"] = "j:3"
+	if s, _, err := Parse(given); err != nil || !slices.Equal(s.Broker().Authorizer.ZooKeeper.Servers, []string{"j:3"}) {
+		t.Errorf("with both names: error %v, want the ACLs at j:3", err)
 	}
 }

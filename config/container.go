@@ -54,9 +54,7 @@ func loadContainer(root, file string, environ, overrides []string) (*Settings, R
 		delete(c.Properties, "zookeeper.connect") // an empty value must not replace the default
 	}
 	given := union(defaults, c.Properties)
-	// As in Kafka, log.dirs wins over log.dir, even if log.dir is an override. keepLogDirs asks applyOverrides for that rule.
-	const keepLogDirs = true
-	if err := applyOverrides(given, overrides, keepLogDirs); err != nil {
+	if err := applyOverrides(given, overrides); err != nil {
 		return nil, Report{}, err
 	}
 	settings, report, err := parseForProcess(given, func() (JVM, error) { return containerJVM(c) })
@@ -87,8 +85,7 @@ func chooseLogDirs(c *imageenv.Container, overrides []string) ([]string, error) 
 		name, _, _ := strings.Cut(o, "=")
 		return !isDirectories(trim(name))
 	})
-	const keepLogDirs = true // as in loadContainer
-	if err := applyOverrides(c.Properties, dirOverrides, keepLogDirs); err != nil {
+	if err := applyOverrides(c.Properties, dirOverrides); err != nil {
 		return nil, err
 	}
 	dirs, err := c.Directories()

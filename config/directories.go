@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/gracchus-mq/gracchus/config/internal/imageenv"
 )
 
 // checkDirectories finds log directories whose names are probably mistakes. With a wrong name the
@@ -37,6 +39,18 @@ func checkDirectories(dirs []string) (warnings []string, err error) {
 		}
 	}
 	return warnings, nil
+}
+
+// checkIgnoredLogDir refuses overrides that name both log.dirs and log.dir, if only log.dir has data. log.dirs wins, so the broker
+// would start without its topics. Earlier releases obeyed whichever came last.
+func checkIgnoredLogDir(overridden map[string]string) error {
+	dirs, hasDirs := overridden["log.dirs"]
+	ignored := overridden["log.dir"]
+	if !hasDirs || !slices.ContainsFunc(splitList(ignored), imageenv.HasData) || slices.ContainsFunc(splitList(dirs), imageenv.HasData) {
+		return nil
+	}
+	return fmt.Errorf("log.dirs wins over log.dir, but the data of a broker is in %s, and not in %s: "+
+		"remove the override that you do not mean", ignored, dirs)
 }
 
 // shellSyntax lists what has a meaning in a shell or in other configuration files, and none in a

@@ -38,19 +38,34 @@ func Load(file string, overrides []string) (*Settings, Report, error) {
 }
 
 // readGiven returns the properties in a file, or those of builtInProperties if file is "", with the overrides applied.
-func readGiven(file string, overrides []string) (given map[string]string, err error) {
-	hasFile := file != ""
-	if !hasFile {
-		given = maps.Clone(builtInProperties)
-	} else if given, err = readProperties(file); err != nil {
+func readGiven(file string, overrides []string) (map[string]string, error) {
+	if file == "" {
+		return builtInWith(overrides)
+	}
+	given, err := readProperties(file)
+	if err != nil {
 		return nil, err
 	}
-	// log.dirs wins over log.dir. For an override of log.dir to take effect, the built-in log.dirs must go. One from a file stays.
-	keepLogDirs := hasFile
-	if err := applyOverrides(given, overrides, keepLogDirs); err != nil {
+	if err := applyOverrides(given, overrides); err != nil {
 		return nil, err
 	}
 	return given, nil
+}
+
+// builtInWith returns builtInProperties with the overrides applied.
+func builtInWith(overrides []string) (map[string]string, error) {
+	overridden := map[string]string{}
+	if err := applyOverrides(overridden, overrides); err != nil {
+		return nil, err
+	}
+	if err := checkIgnoredLogDir(overridden); err != nil {
+		return nil, err
+	}
+	builtIn := maps.Clone(builtInProperties)
+	if _, hasLogDir := overridden["log.dir"]; hasLogDir {
+		delete(builtIn, "log.dirs") // it would win over the user's log.dir
+	}
+	return union(builtIn, overridden), nil
 }
 
 // parseForProcess is parse for a broker that runs as a process of its own. It also refuses paths in the
@@ -77,18 +92,13 @@ func parseForProcess(given map[string]string, java func() (JVM, error)) (*Settin
 	return s, r, nil
 }
 
-// applyOverrides puts each override ("name=value") into the map given. The property log.dirs wins over log.dir, so an
-// override of log.dir would have no effect beside a built-in log.dirs. For such an override, applyOverrides therefore
-// deletes log.dirs, unless keepLogDirs is set.
-func applyOverrides(given map[string]string, overrides []string, keepLogDirs bool) error {
+// applyOverrides puts each override ("name=value") into the map given.
+func applyOverrides(given map[string]string, overrides []string) error {
 	for _, o := range overrides {
 		name, value, ok := strings.Cut(o, "=")
 		name = trim(name)
 		if !ok || name == "" {
 			return fmt.Errorf("--override %q is not accepted; it takes name=value", o)
-		}
-		if name == "log.dir" && !keepLogDirs {
-			delete(given, "log.dirs")
 		}
 		given[name] = value
 	}

@@ -280,3 +280,33 @@ func write(t *testing.T, content string) string {
 	}
 	return file
 }
+
+func TestLogDirsWinsOverLogDirInAnyOrder(t *testing.T) {
+	a, b := t.TempDir(), t.TempDir()
+	orders := [][]string{{"log.dirs=" + a, "log.dir=" + b}, {"log.dir=" + b, "log.dirs=" + a}}
+	expectA := func() {
+		t.Helper()
+		for _, overrides := range orders {
+			if s, _, err := Load("", overrides); err != nil || !reflect.DeepEqual(s.Broker().Storage.Dirs, []string{a}) {
+				t.Errorf("%q: error %v, want the directory %s", overrides, err, a)
+			}
+		}
+	}
+	addData := func(dir string) {
+		t.Helper()
+		if err := os.WriteFile(filepath.Join(dir, "meta.properties"), nil, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expectA()
+
+	addData(b)
+	for _, overrides := range orders {
+		if _, _, err := Load("", overrides); err == nil || !strings.Contains(err.Error(), "the data of a broker is in "+b) {
+			t.Errorf("%q with data only in log.dir: error %v, want a refusal", overrides, err)
+		}
+	}
+
+	addData(a)
+	expectA()
+}

@@ -38,7 +38,7 @@ func (c *Container) Directories() ([]string, error) {
 		// So the variable may have had no effect so far, and the data may be in a default directory. Obeying the variable now
 		// would start an empty broker beside that data.
 		setByVariable := c.sources["log.dir"] != ""
-		if len(withData) > 0 && setByVariable && !slices.ContainsFunc(named, hasData) {
+		if len(withData) > 0 && setByVariable && !slices.ContainsFunc(named, HasData) {
 			return nil, fmt.Errorf("%s names a new directory, but the data of a broker is in %s: "+
 				"set KAFKA_LOG_DIRS to the one that you mean", c.sources["log.dir"], withData[0])
 		}
@@ -122,7 +122,7 @@ func (c *Container) defaultDirectories() (onVolumes, withData []string) {
 func distinctWithData(candidates []string) (withData []string) {
 	for _, dir := range candidates {
 		// One volume may be mounted at two of the paths.
-		if hasData(dir) && !slices.ContainsFunc(withData, func(other string) bool { return sameFile(dir, other) }) {
+		if HasData(dir) && !slices.ContainsFunc(withData, func(other string) bool { return sameFile(dir, other) }) {
 			withData = append(withData, dir)
 		}
 	}
@@ -134,7 +134,7 @@ func distinctWithData(candidates []string) (withData []string) {
 func (c *Container) wurstmeisterDirectories() (current string, existing []string) {
 	hostname, _ := os.Hostname()
 	current = c.path(wurstmeisterData + cmp.Or(c.env["HOSTNAME"], hostname))
-	if hasData(current) { // the directory with the current name wins
+	if HasData(current) { // the directory with the current name wins
 		return current, []string{current}
 	}
 	existing, _ = filepath.Glob(c.path(wurstmeisterData) + "*")
@@ -145,9 +145,9 @@ func (c *Container) onVolume(path string) bool { return c.mounts.Of(path).Point 
 
 func hasMeta(dir string) bool { return exists(filepath.Join(dir, "meta.properties")) }
 
-// hasData reports whether a broker or the built-in ZooKeeper has used a directory. A directory that this
+// HasData reports whether a broker or the built-in ZooKeeper has used a directory. A directory that this
 // user may not read counts as used, so that the start fails there instead of going on with an empty one.
-func hasData(dir string) bool {
+func HasData(dir string) bool {
 	return slices.ContainsFunc([]string{"meta.properties", "gracchus-zookeeper.db"}, func(name string) bool {
 		_, err := os.Stat(filepath.Join(dir, name))
 		return err == nil || errors.Is(err, fs.ErrPermission)
