@@ -32,6 +32,9 @@ type brokers struct {
 	// shortTimeouts has a timeout for each bootstrap server that did not respond when the command began. It is shorter than usual,
 	// because that broker may be frozen and yet be in the metadata. Each attempt doubles it, in case the broker is only slow.
 	shortTimeouts map[string]time.Duration
+	// silentSince has the brokers that have left a connection without a response, and all later ones. The connections to such a
+	// broker share one time limit. Otherwise each request that kgo sends there would wait again.
+	silentSince map[string]time.Time
 }
 
 // newBrokers takes the bootstrap servers, and as lateServers those of them that did not respond when the command began.
@@ -42,6 +45,7 @@ func newBrokers(cfg *Config, servers, lateServers []string) *brokers {
 		connectErrs:   map[string]error{},
 		inMetadata:    map[string]bool{},
 		shortTimeouts: map[string]time.Duration{},
+		silentSince:   map[string]time.Time{},
 	}
 	for _, address := range lateServers {
 		b.shortTimeouts[address] = lateServerTimeout
@@ -60,7 +64,7 @@ func addressOf(broker kgo.BrokerMetadata) string {
 func (b *brokers) OnNewClient(client *kgo.Client) { b.client = client }
 
 // OnBrokerConnect implements [kgo.HookBrokerConnect]. kgo calls it after the first requests of a connection.
-func (b *brokers) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, conn net.Conn, err error) {
+func (b *brokers) OnBrokerConnect(broker kgo.BrokerMetadata, took time.Duration, conn net.Conn, err error) {
 	if errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrClientClosed) {
 		return // the client has given up, which says nothing about the broker
 	}
@@ -75,7 +79,28 @@ func (b *brokers) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, co
 		b.replaceServer(addressOf(broker))
 		return
 	}
+	if timedOut || errors.Is(err, context.DeadlineExceeded) {
+		b.noteSilence(addressOf(broker), time.Now().Add(-took))
+	}
 	go b.forgetIfRemoved(addressOf(broker))
+}
+
+// noteSilence enters a broker in silentSince, and removes it as soon as it responds or refuses a connection. It leaves out the
+// bootstrap server, which is the client's last resort.
+func (b *brokers) noteSilence(address string, since time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if _, isNoted := b.silentSince[address]; isNoted || address == b.servers[0] {
+		return
+	}
+	b.silentSince[address] = since
+	go func() {
+		_ = b.cfg.ping(b.client.Context(), address) // returns when the silence ends, or when the client is closed
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		delete(b.silentSince, address)
+		delete(b.shortTimeouts, address)
+	}()
 }
 
 // recordResult keeps the result of a connection.
@@ -101,7 +126,11 @@ func (b *brokers) recordResult(broker kgo.BrokerMetadata, err error) {
 func (b *brokers) dial(ctx context.Context, address string) (net.Conn, error) {
 	// The time limit runs until the broker's first byte arrives, which is after dial has returned. waitCtx therefore does not derive
 	// from ctx, which is only for opening the connection. If waitCtx ends before that byte, the connection is closed.
-	waitCtx, cancel := context.WithTimeout(context.Background(), b.nextTimeout(address))
+	timeout := b.nextTimeout(address)
+	if timeout <= 0 {
+		return nil, b.lastSilence(address)
+	}
+	waitCtx, cancel := context.WithTimeout(context.Background(), timeout)
 	wait := firstByteWait{address: address, ctx: waitCtx, cancel: cancel}
 	if address != b.bootstrapServer() { // endIfRemoved asks the bootstrap server, so it is useless for a connection to that server
 		go b.endIfRemoved(wait)
@@ -159,17 +188,29 @@ func (b *brokers) replaceServer(failedServer string) {
 	_ = b.client.UpdateSeedBrokers(next) // fails only for an invalid address, and the function Load has checked them all
 }
 
-// nextTimeout returns how long the next connection to an address may wait for its first response.
+// nextTimeout returns how long the next connection to an address may wait for its first response. It is not above 0 if the
+// broker has been silent for the whole time limit.
 func (b *brokers) nextTimeout(address string) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	usual := b.cfg.attemptTimeout()
+	if since, isSilent := b.silentSince[address]; isSilent && address != b.servers[0] {
+		usual -= time.Since(since)
+	}
 	shorter, found := b.shortTimeouts[address]
 	if !found || shorter >= usual {
 		return usual
 	}
 	b.shortTimeouts[address] = 2 * shorter
 	return shorter
+}
+
+// lastSilence returns the error for a connection that is not even tried, because the broker is still silent.
+func (b *brokers) lastSilence(address string) error {
+	if last, ok := errors.AsType[silence](b.causeAt(address, nil)); ok {
+		return last
+	}
+	return silence{address, errNoConnection} // the request's own deadline has ended the last attempt to connect
 }
 
 // failedAddresses returns the addresses that the client has failed to connect to. Unless withBootstrapServers is set, it leaves

@@ -27,6 +27,9 @@ func (s silence) Error() string { return s.address + " " + s.cause.Error() }
 // OpError.Timeout returns false: that method looks only at the error directly inside. errors.Is still finds the cause.
 func (s silence) Unwrap() error { return &net.OpError{Op: "dial", Err: fmt.Errorf("%w", s.cause)} }
 
+// errNoConnection is the cause of a silence without a TCP connection.
+var errNoConnection = fmt.Errorf("accepts no connection: %w", os.ErrDeadlineExceeded)
+
 func isSilence(err error) bool { return errors.As(err, new(silence)) }
 
 // firstByteWait is the wait for the first byte on a new connection.
@@ -54,7 +57,7 @@ func (w firstByteWait) dial(ctx context.Context, cfg *dialer.Config) (net.Conn, 
 	case !timedOut || ctx.Err() != nil: // an ordinary failure, or the caller has given up
 		return nil, err
 	case errors.As(err, new(*net.OpError)): // the time ran out before the TCP connection was made
-		return nil, silence{w.address, fmt.Errorf("accepts no connection: %w", os.ErrDeadlineExceeded)}
+		return nil, silence{w.address, errNoConnection}
 	}
 	return nil, silence{w.address, dialer.ErrSilent} // the time ran out in the TLS handshake
 }
