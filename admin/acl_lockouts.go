@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/accessstatus"
@@ -28,9 +29,7 @@ func (r *aclReviewer) reviewLockouts() {
 	if r.HasPolicyAndAuthor { // false with Apache Kafka, whose brokers do not report who the author is
 		r.reviewAuthor()
 	}
-	if r.before.IsOpen(acl.TheCluster) && !r.after.IsOpen(acl.TheCluster) {
-		r.warnOfUnknownPrincipals()
-	}
+	r.warnOfUnknownPrincipals()
 	others := lists.Without(r.aclHoldersLosing(acl.ClusterAction), quotedPrincipals(losingBrokers))
 	r.warnIfAny("the change takes ClusterAction on the cluster from %s; a broker with such a principal stops replicating", others)
 	if !r.HasPolicyAndAuthor {
@@ -108,17 +107,36 @@ func (r *aclReviewer) recordLockout(canBeUndone bool) {
 	}
 }
 
-// warnOfUnknownPrincipals is for a change that adds the first ACL on the cluster resource, which is then no longer open. It warns
-// if the principals of the brokers or of the author are unknown, because nobody can check then that they keep their rights.
+// warnOfUnknownPrincipals warns if the principals of the brokers or of the author are unknown, because nobody can check then that
+// they keep their rights.
 func (r *aclReviewer) warnOfUnknownPrincipals() {
-	switch {
-	case !r.HasPolicyAndAuthor:
-		r.warn("if %s is true, this can lock out the brokers and you; unless they are super users, "+
-			"the same change must allow the brokers ClusterAction and you Alter on the cluster", AllowEveryone)
-	case !r.Brokers.Complete && !r.Brokers.Alone: // there are several brokers, and not all have reported their logins
-		r.warn("this can lock out brokers that have not told their principal; unless they are super users, " +
-			"the same change must allow them ClusterAction on the cluster")
+	closesCluster := r.before.IsOpen(acl.TheCluster) && !r.after.IsOpen(acl.TheCluster) // it gets its first ACL
+	if !r.HasPolicyAndAuthor {
+		if closesCluster {
+			r.warn("if %s is true, this can lock out the brokers and you; unless they are super users, "+
+				"the same change must allow the brokers ClusterAction and you Alter on the cluster", AllowEveryone)
+		}
+		return
 	}
+	if r.Brokers.Complete || r.Brokers.Alone {
+		return
+	}
+	if closesCluster || hasClusterAction(r.added, acl.Deny) || hasClusterAction(r.removed, acl.Allow) {
+		which := ""
+		if len(r.Brokers.Untold) > 0 { // it is empty if not even the list of brokers could be read
+			which = " (" + diagnose.BrokerNames(r.Brokers.Untold) + ")"
+		}
+		r.warn("this can lock out brokers that have not told their principal%s; unless they are super users, "+
+			"they need ClusterAction on the cluster after this change", which)
+	}
+}
+
+// hasClusterAction reports whether one of the ACLs gives this permission for ClusterAction on the cluster.
+func hasClusterAction(acls []ACL, permission acl.Permission) bool {
+	return slices.ContainsFunc(acls, func(a ACL) bool {
+		b := a.Binding()
+		return b.Type == acl.Cluster && b.Permission == permission && acl.SetOf(b.Operation).Has(acl.ClusterAction)
+	})
 }
 
 // addNeededACLs adds to r.Needed the ACLs with which some clients keep an operation on the cluster. It returns advice for the user.

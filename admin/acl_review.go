@@ -67,11 +67,11 @@ func (r ACLReview) Remedy() string {
 // ReviewACLs reads the present ACLs and the authorizer's settings, and reviews a change. It returns no error if it cannot read
 // them, because a user may be allowed to change ACLs but not to list them.
 //
-// source answers these reads; pass client as source to let any broker answer. Requests for all brokers go through client.
+// source answers these reads; pass [BootstrapFirst] to let any broker answer. Requests for all brokers go through client.
 func ReviewACLs(ctx context.Context, client *kgo.Client, source kmsg.Requestor, add, remove []ACL) ACLReview {
 	change := ACLChange{Add: add, Remove: remove}
 	if change.concernsBrokers() {
-		awaitSameClusterACLs(ctx, client)
+		awaitSameClusterACLs(ctx, client, source)
 	}
 	var err error
 	change.Present, err = aclsAround(ctx, source, slices.Concat(add, remove))
@@ -109,10 +109,10 @@ func covers(p, resource acl.Pattern) bool {
 
 // awaitSameClusterACLs waits briefly until all brokers that respond have the same ACLs on the cluster resource. A broker that
 // has not yet applied a script's previous command could show a lock-out that does not exist, or hide a real one.
-func awaitSameClusterACLs(ctx context.Context, client *kgo.Client) {
+func awaitSameClusterACLs(ctx context.Context, client *kgo.Client, source kmsg.Requestor) {
 	ctx, cancel := WarningContext(ctx) // a short timeout, because these requests only serve a warning
 	defer cancel()
-	metadata, err := Brokers(ctx, client)
+	metadata, err := Brokers(ctx, source)
 	if err != nil {
 		return
 	}

@@ -71,6 +71,8 @@ func TestReviewFindsLockouts(t *testing.T) {
 	open, closed := testAuthorizer(true), testAuthorizer(false)
 	alone, tiered, silent := testAuthorizer(true, "me"), testAuthorizer(true), testAuthorizer(true, "me")
 	alone.Brokers.Alone, tiered.Brokers.Tiered, silent.Brokers = true, true, BrokerLogins{}
+	untold := testAuthorizer(false, "me")
+	untold.Brokers.Complete, untold.Brokers.Untold = false, []int32{3}
 	for _, c := range []struct {
 		name                 string
 		authorizer           Authorizer
@@ -99,6 +101,8 @@ func TestReviewFindsLockouts(t *testing.T) {
 		{"a stopped broker", closed, brokers + mine + "allow User:b3 All cluster", "", "allow User:b3 All cluster", NoLockout, []string{"from User:b3"}},
 		{"a single broker", alone, "", "allow User:x Describe cluster", "", NoLockout, []string{"no other broker can work", first}},
 		{"silent brokers", silent, "", "allow User:x Describe cluster", "", NoLockout, []string{"have not told", first}},
+		{"a Deny for the host of a silent broker", untold, brokers, "deny User:* All cluster 192.0.2.3", "", NoLockout, []string{"(broker 3)"}},
+		{"a grant beside a silent broker", untold, brokers, "allow User:x Describe cluster", "", NoLockout, nil},
 		{"tiered storage", tiered, "", "allow User:x Read topic *", "", NoLockout, []string{"stops tiered storage", "first ACL on topic *"}},
 		{"Kafka, perhaps open", Authorizer{Policy: acl.Policy{AllowUnlisted: true}}, "", mine, "", NoLockout, []string{"can lock out the brokers and you", "; if allow"}},
 		{"Kafka, closed", Authorizer{}, brokers + mine, "", brokers + mine, NoLockout, []string{"ClusterAction on the cluster from", "if that is you"}},

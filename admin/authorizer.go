@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -30,23 +29,15 @@ type Authorizer struct {
 	Brokers            BrokerLogins        // empty unless the change affects a resource that brokers need
 }
 
-// BrokerLogins has the principals with which the live brokers log in to each other.
-type BrokerLogins struct {
-	Logins   []accessstatus.Login
-	Complete bool // every live broker has reported its logins
-	Alone    bool // there is one live broker; its requests to itself need no right
-	Tiered   bool // a broker has tiered storage, so its principal also needs rights on the topic of the remote metadata
-}
-
 // ReadAuthorizer reads what the review of a change needs. It leaves unknown what the brokers do not report. from is the
-// broker to ask, or the client itself for any broker.
+// broker to ask, or [BootstrapFirst] for any broker.
 func ReadAuthorizer(ctx context.Context, client *kgo.Client, from kmsg.Requestor, change ACLChange) Authorizer {
 	a, err := ReadPolicy(ctx, from)
 	if err != nil { // for example, the broker is Kafka; find out at least the one setting that any broker can show
 		return Authorizer{Policy: acl.Policy{AllowUnlisted: MayAllowEveryone(ctx, client)}}
 	}
 	if change.concernsBrokers() {
-		a.Brokers = ReadBrokerLogins(ctx, client)
+		a.Brokers = ReadBrokerLogins(ctx, client, from)
 	}
 	return a
 }
@@ -66,30 +57,6 @@ func ReadPolicy(ctx context.Context, from kmsg.Requestor) (Authorizer, error) {
 		a.Policy.SuperUsers = append(a.Policy.SuperUsers, principalOf(name))
 	}
 	return a, nil
-}
-
-// ReadBrokerLogins asks each live broker for the principal with which it logs in to the other brokers.
-func ReadBrokerLogins(ctx context.Context, client *kgo.Client) BrokerLogins {
-	ctx, cancel := WarningContext(ctx)
-	defer cancel()
-	metadata, err := Brokers(ctx, client)
-	if err != nil {
-		return BrokerLogins{}
-	}
-	ids := BrokerIDs(metadata)
-	reports, _ := AskAll(ids, func(id int32) (accessstatus.Broker, error) { // after an error, a report has no login
-		name := strconv.Itoa(int(id))
-		got := configreport.Ask[accessstatus.Broker](ctx, client.Broker(int(id)).Request, kmsg.ConfigResourceTypeBroker,
-			accessstatus.BrokerName, name)
-		return got[name].Report, got[name].Err
-	})
-	brokers := BrokerLogins{Complete: len(ids) > 0, Alone: len(ids) == 1}
-	for _, r := range reports {
-		brokers.Logins = append(brokers.Logins, r.Logins...)
-		brokers.Complete = brokers.Complete && len(r.Logins) > 0
-		brokers.Tiered = brokers.Tiered || r.Tiered
-	}
-	return brokers
 }
 
 // MayAllowEveryone reports whether resources without ACLs may be open. In doubt it returns true: after an error, and if

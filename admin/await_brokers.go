@@ -74,11 +74,11 @@ func (c BrokerCheck) ask(ctx context.Context, client *kgo.Client, ids []int32, p
 // that broker has left the cluster. A broker that has left cannot miss the change, because it reads all metadata again before it
 // rejoins.
 //
-// ids are the brokers that were alive recently. Await begins with them, and then learns of brokers that join or leave. The
-// error is an [*UnconfirmedError], unless ctx is cancelled.
-func (c BrokerCheck) Await(ctx context.Context, client *kgo.Client, ids []int32) error {
+// ids are the brokers that were alive recently. Await begins with them, and then learns of brokers that join or leave. It never
+// asks those in skipped. The error is an [*UnconfirmedError], unless ctx is cancelled.
+func (c BrokerCheck) Await(ctx context.Context, client *kgo.Client, ids, skipped []int32) error {
 	const firstPause, longestPause = 10 * time.Millisecond, 250 * time.Millisecond
-	w := brokerWait{check: c, client: client, live: ids, confirmed: map[int32]bool{}, patience: brokerPatience}
+	w := brokerWait{check: c, client: client, live: ids, skipped: skipped, confirmed: map[int32]bool{}, patience: brokerPatience}
 	var last *UnconfirmedError
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
 		unconfirmed := w.round(ctx)
@@ -107,6 +107,7 @@ type brokerWait struct {
 	check     BrokerCheck
 	client    *kgo.Client
 	live      []int32
+	skipped   []int32
 	confirmed map[int32]bool
 	patience  time.Duration // the timeout of a request; it grows after a timeout, because the broker may only be slow
 }
@@ -115,7 +116,7 @@ type brokerWait struct {
 func (w *brokerWait) round(ctx context.Context) *UnconfirmedError {
 	failed := map[int32]*UnconfirmedError{}
 	for {
-		unasked := lists.Filter(w.live, func(id int32) bool { return !w.confirmed[id] && failed[id] == nil })
+		unasked := lists.Filter(lists.Without(w.live, w.skipped), func(id int32) bool { return !w.confirmed[id] && failed[id] == nil })
 		if len(unasked) == 0 {
 			break
 		}

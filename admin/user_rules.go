@@ -60,7 +60,7 @@ type PasswordChange struct {
 func ReviewPasswords(ctx context.Context, client *kgo.Client, oneBroker kmsg.Requestor, c PasswordChange) []string {
 	reported, err := ReadPolicy(ctx, oneBroker)
 	if err == nil && c.endsPassword() {
-		reported.Brokers = ReadBrokerLogins(ctx, client)
+		reported.Brokers = ReadBrokerLogins(ctx, client, oneBroker)
 	}
 	return c.Warnings(reported)
 }

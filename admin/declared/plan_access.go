@@ -95,8 +95,7 @@ func (c *Cluster) readACLs(ctx context.Context, client *kgo.Client, f *File) (er
 		change.Add = append(change.Add, r.ACL)
 	}
 	if len(change.Add)+len(change.Remove) > 0 {
-		anyBroker := client // in place of a particular broker to ask; the client then chooses one
-		c.authorizer = admin.ReadAuthorizer(ctx, client, anyBroker, change)
+		c.authorizer = admin.ReadAuthorizer(ctx, client, admin.BootstrapFirst{Client: client}, change)
 	}
 	return nil
 }

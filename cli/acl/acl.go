@@ -125,7 +125,7 @@ func addACLs(cmd *cobra.Command, c *connect.Flags, acls []admin.ACL) error {
 	var review admin.ACLReview
 	err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
 		var noRemovals []admin.ACL
-		review = admin.ReviewACLs(ctx, cl.Client.Client, cl, acls, noRemovals)
+		review = admin.ReviewACLs(ctx, cl.Client.Client, cl.BootstrapFirst(), acls, noRemovals)
 		printWarnings(cmd, review)
 		if review.Lockout != admin.NoLockout {
 			return nil // ask below
@@ -195,7 +195,7 @@ func removeACLs(cmd *cobra.Command, c *connect.Flags, filters []admin.ACLFilter)
 			return exit.Errorf(exit.NotFound, "there are no such ACLs")
 		}
 		var noAdditions []admin.ACL
-		review = admin.ReviewACLs(ctx, cl.Client.Client, cl, noAdditions, found)
+		review = admin.ReviewACLs(ctx, cl.Client.Client, cl.BootstrapFirst(), noAdditions, found)
 		return nil
 	})
 	if err != nil {

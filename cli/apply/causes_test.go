@@ -88,7 +88,7 @@ func TestTopicThatAnApplicationCreatesFirst(t *testing.T) {
 	})
 }
 
-// A broker is alive for the cluster, but the command gets no response. So nothing proves that it has the new ACL.
+// A broker is alive for the cluster, but falls silent during the run. So nothing proves that it has the new ACL.
 func TestSilentBrokerStopsTheRemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t)

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -36,6 +37,7 @@ type testCluster struct {
 	files   string
 
 	deaf     [4]atomic.Bool // by id: the broker gets no requests of commands
+	refusing [4]atomic.Bool // by id: the connections of commands are refused
 	requests atomic.Int64   // of commands, without those of SASL
 }
 
@@ -48,11 +50,15 @@ func TestMain(m *testing.M) {
 }
 
 func startCluster(t *testing.T, properties ...string) *testCluster {
+	return startClusterWith(t, func(id int) map[string]string { return brokerProperties(id, properties) })
+}
+
+func startClusterWith(t *testing.T, propertiesOf func(id int) map[string]string) *testCluster {
 	c := &testCluster{t: t, brokers: simulator.New(t, simulator.Config{Seed: 1}), files: t.TempDir()}
 	t.Cleanup(c.brokers.Report)
 	t.Cleanup(c.brokers.Close)
 	for id := 1; id <= 3; id++ {
-		c.brokers.AddNode(brokerProperties(id, properties))
+		c.brokers.AddNode(propertiesOf(id))
 	}
 	c.brokers.RemoveDelays()
 	for _, n := range c.brokers.Nodes { // the first one becomes the controller
@@ -161,11 +167,14 @@ func (c *testCluster) apply(file string) {
 }
 
 func (c *testCluster) dialForCommand(ctx context.Context, address string) (net.Conn, error) {
+	id := slices.Index(c.brokers.Addresses(), address) + 1
+	if c.refusing[id].Load() {
+		return nil, &net.OpError{Op: "dial", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
+	}
 	conn, err := c.brokers.Clients.Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
-	id := slices.Index(c.brokers.Addresses(), address) + 1
 	return &commandConn{Conn: conn, deaf: &c.deaf[id], requests: &c.requests}, nil
 }
 

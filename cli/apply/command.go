@@ -151,6 +151,9 @@ func (o options) apply(cmd *cobra.Command, t target, file *declared.File) error 
 		makePlan = t.settledPlan // first waits until the brokers agree on the ACLs, so that the plan is not based on a lagging one
 	}
 	plan, err := makePlan(ctx, file)
+	if err == nil && o.execute && plan.Changes() > 0 {
+		t.unreachable = t.findUnreachable(ctx, t.brokers)
+	}
 	erase()
 	if err != nil {
 		return err
@@ -192,6 +195,7 @@ func (o options) apply(cmd *cobra.Command, t target, file *declared.File) error 
 	if err := cmdline.ConfirmLockout(cmd, plan.Lockout); err != nil { // asks if the ACLs would lock out the brokers or this user
 		return err
 	}
+	r.warnOfUnreachable()
 	lastStepChecks, err := r.execute(ctx, steps) // verifyResult runs these checks, to see whether the brokers have the last changes
 	if err != nil {
 		return err

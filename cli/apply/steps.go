@@ -65,6 +65,9 @@ func (r *run) execute(ctx context.Context, steps []declared.Step) ([]admin.Broke
 // prepare also has the brokers validate the plan again: before the first step, the user may have lacked the rights for the validation.
 func (r *run) prepare(ctx context.Context, s declared.Step, expected *declared.Expected) error {
 	if s.Waits {
+		if err := r.pauseForUnreachable(ctx); err != nil {
+			return err
+		}
 		err := r.await(ctx, expected.Checks(), r.timeout)
 		if admin.IsDenial(err) {
 			return fmt.Errorf("this user cannot see whether it is safe to %s: %w", s, err)

@@ -27,6 +27,9 @@ type target struct {
 	connect.Cluster
 	timeout time.Duration // limits each request, and each wait for the brokers
 	brokers []int32       // the brokers that were alive when the command started
+	// unreachable has those of them that have not responded to this command, as behind a firewall. The command does not ask them
+	// whether they show a change.
+	unreachable []int32
 }
 
 // withTarget connects to the cluster and runs action. Applying a large file takes longer than --timeout, so the limit
@@ -69,7 +72,7 @@ func (t target) plan(ctx context.Context, file *declared.File) (*declared.Plan, 
 
 // settledPlan is like the method plan, but plans again while the brokers show different ACLs. A plan that was read from a lagging
 // broker would expect ACLs that the other brokers will never show. After a few seconds, settledPlan accepts a plan with which at
-// least half of the brokers agree. After twice as long it accepts any plan.
+// least half of the responding brokers agree. After twice as long it accepts any plan.
 func (t target) settledPlan(ctx context.Context, file *declared.File) (*declared.Plan, error) {
 	startedAt := time.Now()
 	propagationTime := min(admin.CreationWait, t.timeout) // how long the brokers may take to learn of a change
@@ -80,13 +83,15 @@ func (t target) settledPlan(ctx context.Context, file *declared.File) (*declared
 		}
 		// No change has been applied yet, so the plan has at most one check: that each broker has the ACLs on which the plan is based.
 		differing := 0 // the brokers that respond, and have other ACLs
+		responding := len(t.brokers)
 		for _, check := range plan.Expected().Checks() {
 			// Ask returns an error for each broker that fails the check. e.Lacks names what differs, or is "" if the request failed.
 			unconfirmed := check.Ask(ctx, t.Client.Client, t.brokers)
 			differing += len(lists.Filter(unconfirmed, func(e *admin.UnconfirmedError) bool { return e.Lacks != "" }))
+			responding -= len(lists.Filter(unconfirmed, (*admin.UnconfirmedError).IsSilent))
 		}
 		maxWait := 2 * propagationTime
-		if atLeastHalfAgree := 2*differing <= len(t.brokers); atLeastHalfAgree {
+		if atLeastHalfAgree := 2*differing <= responding; atLeastHalfAgree {
 			maxWait = propagationTime
 		}
 		if differing == 0 || time.Since(startedAt) > maxWait {
@@ -139,12 +144,12 @@ func (t target) silentBroker(ctx context.Context) error {
 	return silent[0]
 }
 
-// await waits until every live broker passes the checks. The time limit applies to each check.
+// await waits until every live broker passes the checks, apart from the unreachable ones. The time limit applies to each check.
 func (t target) await(ctx context.Context, checks []admin.BrokerCheck, limit time.Duration) error {
 	for i, check := range checks {
 		progress.Report(ctx, progress.Step{What: "waiting until every broker shows the changes", Done: i, Total: len(checks)})
 		limited, cancel := context.WithTimeout(ctx, limit)
-		err := check.Await(limited, t.Client.Client, t.brokers)
+		err := check.Await(limited, t.Client.Client, t.brokers, t.unreachable)
 		cancel()
 		unconfirmed, ok := errors.AsType[*admin.UnconfirmedError](err)
 		if ok && unconfirmed.IsSilent() { // the broker has not responded, so report a failed connection

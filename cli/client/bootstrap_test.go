@@ -150,6 +150,46 @@ func TestFrozenBootstrapServerInTheMetadata(t *testing.T) {
 	})
 }
 
+func TestSilentBrokerCostsOneWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &network{named: []string{"frozen", "healthy"}, delays: map[string]time.Duration{"healthy": 0, "frozen": frozen}}
+		cl := mustConnect(t, n.config(t, "healthy"))
+		began := time.Now()
+		askAnyBroker(t, cl)
+		_, err := admin.Versions(t.Context(), cl.Broker(0))
+		if took := time.Since(began); took > 15*time.Second {
+			t.Errorf("the requests have taken %v", took)
+		}
+		if explained := cl.Explain(err).Error(); !strings.Contains(explained, "frozen:9092 accepts connections, but does not respond") {
+			t.Error(explained)
+		}
+
+		n.mu.Lock()
+		n.delays["frozen"] = 0
+		n.mu.Unlock()
+		time.Sleep(11 * time.Second) // the connection that is open never responds
+		if _, err := admin.Versions(t.Context(), cl.Broker(0)); err != nil {
+			t.Errorf("after its recovery: %v", err)
+		}
+	})
+}
+
+func TestChecksDoNotWaitForASilentBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &network{named: []string{"frozen", "healthy"}, delays: map[string]time.Duration{"healthy": 0, "frozen": frozen}}
+		cl := mustConnect(t, n.config(t, "healthy"))
+		began := time.Now()
+		for range 20 {
+			if _, err := admin.Versions(t.Context(), cl.BootstrapFirst()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("the requests have taken %v", took)
+		}
+	})
+}
+
 func TestWaitForAFrozenBrokerEndsWithItsEviction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &network{named: []string{"frozen", "healthy"}, delays: map[string]time.Duration{"healthy": 0, "frozen": frozen}}

@@ -68,6 +68,11 @@ func (c *Config) Connect(ctx context.Context, opts ...kgo.Opt) (*Client, error) 
 	return nil, errors.Join(errs...)
 }
 
+// BootstrapFirst returns the broker for the requests of a check that has little time.
+func (cl *Client) BootstrapFirst() admin.BootstrapFirst {
+	return admin.BootstrapFirst{Client: cl.Client}
+}
+
 // Explain adds the probable cause to the error of a request. It looks for three causes:
 //   - The brokers have lost ZooKeeper.
 //   - A broker cannot be reached. The error names its address, which the cluster has given and the user may never have seen.

@@ -126,7 +126,7 @@ func (b brokerUsers) Review(ctx context.Context, change admin.PasswordChange) []
 	if err != nil {
 		return nil
 	}
-	return admin.ReviewPasswords(ctx, b.cluster.Client.Client, b.cluster, change)
+	return admin.ReviewPasswords(ctx, b.cluster.Client.Client, b.cluster.BootstrapFirst(), change)
 }
 
 func (b brokerUsers) Set(ctx context.Context, name, mechanism, password string, iterations int) (replaced bool, err error) {
