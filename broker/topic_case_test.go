@@ -88,7 +88,10 @@ func TestDeletionKeepsTheDirectoryOfAnotherTopic(t *testing.T) {
 		b = h.Start(t, oneLogDir)
 		c = h.Client(t)
 		simulator.DeleteTopic(t, c, "Orders")
-		poll.Until(t, "the advice in the log", func() bool { return log.Contains("rename the directory to orders-0") })
+		poll.Until(t, "the refusal of the deletion", func() bool { return log.Contains("request=StopReplica") })
+		if !log.Contains("rename the directory to orders-0") {
+			t.Errorf("the log has no advice:\n%s", log.String())
+		}
 		c.Close()
 		simulator.Stop(t, b)
 		replace("/a/orders-0", "/a/Orders-0")

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
@@ -50,22 +48,6 @@ func (r *Roles) planDeletion(deletions deletionsByDir, index int, c StopChange) 
 	}
 	deletions[dir].add(index, c)
 	return nil
-}
-
-// checkOwner returns an error if the log under tp's name has the id of another topic that exists. Such a log must not be deleted.
-// A broker that has let two topics share a directory can leave one behind, on a file system that ignores case.
-func (r *Roles) checkOwner(tp protocol.TopicPartition) error {
-	log, ok := r.store.Log(tp)
-	if !ok {
-		return nil
-	}
-	owner, exists := r.shared.view.Snapshot().TopicByID(log.Metadata.TopicID())
-	if !exists || owner.Name == tp.Topic {
-		return nil
-	}
-	rightName := protocol.TopicPartition{Topic: owner.Name, Partition: tp.Partition}
-	return fmt.Errorf("%s has the id of the topic %s, so it is not deleted; stop the broker, and rename the directory to %v: %w",
-		log.Dir(), owner.Name, rightName, kerr.InconsistentTopicID)
 }
 
 // deleteInAllDirs ends roles and deletes their logs, with one operation for each directory. It stores the results in errs,

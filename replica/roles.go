@@ -172,6 +172,9 @@ func (r *Roles) findOrAddPartition(c *RoleChange) (*Partition, error) {
 	if p := r.table.get(c.Partition); p != nil {
 		return p, nil
 	}
+	if err := r.checkOwner(c.Partition); err != nil {
+		return nil, err
+	}
 	if err := r.logs.checkTopicID(c); err != nil {
 		return nil, err
 	}

@@ -60,7 +60,7 @@ func (r *refusalLog) logErrors(request string, partition func(i int) protocol.To
 			continue
 		}
 		args := []any{"request", request, "partition", tp.String(), "err", err}
-		if errors.Is(err, kerr.InconsistentTopicID) {
+		if errors.Is(err, kerr.InconsistentTopicID) && !errors.Is(err, replica.ErrOtherTopic) { // that error has its own advice
 			const advice = "The directory is that of an earlier topic of this name, as after a loss of ZooKeeper's data. " +
 				"Stop the broker. To keep the records, delete partition.metadata in the directory. " +
 				"To begin without them, move the directory away. Then start the broker."
