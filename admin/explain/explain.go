@@ -34,7 +34,7 @@ var sentences = map[*kerr.Error]string{
 	kerr.TransactionalIDAuthorizationFailed: "no ACL allows this user to use the transactional id of %s",
 	kerr.TopicDeletionDisabled:              "%s stays, because delete.topic.enable=false on the brokers",
 	kerr.SecurityDisabled:                   "%s: the brokers have no ACLs; set authorizer.class.name first",
-	kerr.InvalidTopicException:              "%s: a name has up to 249 letters, digits, dots, underscores and hyphens, and must not collide with another one",
+	kerr.InvalidTopicException:              "%s: a name has up to 249 letters, digits, dots, underscores and hyphens",
 	kerr.GroupSubscribedToTopic:             "%s reads this topic: stop its members first",
 	kerr.UnsupportedVersion:                 "%s: the brokers are too old for this",
 	kerr.NotController:                      "%s: the cluster has no controller at the moment",

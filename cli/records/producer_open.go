@@ -153,8 +153,13 @@ func (p *producer) requestCreation(ctx context.Context, cl connect.Cluster, miss
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &p.topic}}
 	begun := time.Now()
 	for time.Since(begun) < admin.CreationWait {
-		if _, err := req.RequestWith(ctx, cl); err != nil {
+		resp, err := req.RequestWith(ctx, cl)
+		if err != nil {
 			return nil, err
+		}
+		if len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == kerr.InvalidTopicException.Code {
+			return nil, exit.Errorf(exit.NotFound, "there is no topic %s, and its name collides with that of another topic; "+
+				"gracchus topic create %s says which one", p.topic, p.topic)
 		}
 		topics, err := cl.Admin.ListTopics(ctx, p.topic)
 		if err != nil {
