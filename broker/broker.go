@@ -28,8 +28,8 @@ import (
 // init limits how many batches are decompressed at the same time, to the number of processors minus one (at least 1). The
 // limit is global, because all brokers of a process share its processors.
 func init() {
-	const anyHeapBytes = 0 // SpareCores does not depend on the heap
-	record.SetDecompressors(sizing.Of(anyHeapBytes, sysmon.Processors()).SpareCores())
+	const unknownHeapBytes = 0 // Run sets the limit again when it knows the heap
+	record.SetDecompressors(sizing.Of(unknownHeapBytes, sysmon.Processors()).SpareCores())
 }
 
 // Broker is a broker. One goroutine calls Start and Stop, once each.

@@ -37,7 +37,7 @@ func limitOf(name string) string { return fmt.Sprintf("gracchus_budget_limit{bud
 // The table in limits.md has the values of package sizing. This test shows that the parts have them too.
 func TestPartsGetTheBudgetsOfTheMachine(t *testing.T) {
 	ofProcess := []string{"decompressions", "decompressed_batches", "log_files", "client_fetch_files", "broker_fetch_files", "overflow_connections"}
-	for _, m := range []sizing.Host{sizing.Of(768<<20, 2), sizing.Of(192<<30, 64)} {
+	for _, m := range []sizing.Host{sizing.Of(sizing.SmallestHeapBytes, 2), sizing.Of(768<<20, 2), sizing.Of(192<<30, 64)} {
 		synctest.Test(t, func(t *testing.T) {
 			b := startOn(t, simulator.NewHost(), m, map[string]string{})
 			defer simulator.Stop(t, b)

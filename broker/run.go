@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
@@ -23,8 +22,8 @@ import (
 //
 // report has the warnings and notes from config.Load, which Run logs.
 //
-// Run assumes that the broker is the main task of the process: it tunes the garbage collector, and sets the process-wide memory
-// limit for decompression. Use New to run a broker beside something else.
+// Run assumes that the broker is the main task of the process: it tunes the garbage collector, and sets the process-wide
+// limits for decompression. Use New to run a broker beside something else.
 func Run(ctx context.Context, settings *config.Settings, report config.Report, logger *slog.Logger) error {
 	return RunWith(ctx, settings, report, logger, RunOptions{})
 }
@@ -38,7 +37,7 @@ type RunOptions struct {
 // RunWith is Run with more options.
 func RunWith(ctx context.Context, settings *config.Settings, report config.Report, logger *slog.Logger, options RunOptions) error {
 	env := HostEnv(logger)
-	heapBytes, endStartupTuning := heap.Limit(logger, memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))
+	heapBytes, endStartupTuning := heap.Limit(logger, heap.Available)
 	env.HeapBytes = heapBytes
 	sysmon.Enable() // keeps the Go runtime's monitoring thread awake under load, which saves CPU time
 	logReport(logger, report)
@@ -46,6 +45,7 @@ func RunWith(ctx context.Context, settings *config.Settings, report config.Repor
 	if err != nil {
 		return err
 	}
+	record.SetDecompressors(b.parts.sizes.SpareCores())
 	record.SetDecompressedBytes(b.parts.sizes.DecompressedBytes())
 	b.parts.refusedSecrets = diagnose.RefusedSecretsOf(ctx) // in a Kubernetes pod: lists the Secrets that could not be applied
 	if options.Starting != nil {

@@ -149,7 +149,7 @@ type Cleaner struct {
 	BytesPerSecond   float64       // log.cleaner.io.max.bytes.per.second, read and written
 	Backoff          time.Duration // log.cleaner.backoff.ms: the pause when there is nothing to do
 
-	// These are false if Threads or DedupeBytes has its default. A broker on a large host then chooses a larger value.
+	// These are false if Threads or DedupeBytes has its default. A broker then chooses a value that fits its host.
 	ThreadsGiven, DedupeBytesGiven bool
 }
 

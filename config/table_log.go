@@ -140,7 +140,7 @@ var logProperties = []property{
 		doc: "The broker compacts this many logs at a time. If it is not set, a large machine has one for each 8 cores."},
 	{name: "log.cleaner.dedupe.buffer.size", kind: kindLong, value: "134217728", mode: clusterWide, status: effective,
 		doc: "All compactions together can take this many bytes of memory for keys. " +
-			"A compaction takes only what its log needs. If it is not set, a large machine has 1/32 of the heap's limit."},
+			"A compaction takes only what its log needs. If it is not set, it follows the broker's memory, from 8 MiB up."},
 	{name: "log.cleaner.io.buffer.size", kind: kindInt, value: "524288", valid: atLeast(0), mode: clusterWide, status: effective,
 		doc: "All compactions together take this many bytes of memory to read and write. " +
 			"A larger batch gets the memory that it needs."},

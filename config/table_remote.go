@@ -38,7 +38,7 @@ var remoteProperties = []property{
 			"optionally with ?endpoint=URL&region=NAME, or file:///path. All brokers must reach the same place."},
 	{name: remoteMemoryProperty, kind: kindLong, value: "0", valid: orAtLeast{special: 0, least: 16 << 20}, own: true,
 		doc: "Reads from tiered storage can take this many bytes of memory, with their read-ahead and indexes. " +
-			"0 means 1/32 of the heap's limit, and at least 64 MiB."},
+			"0 means that it follows the broker's memory, from 8 MiB up."},
 	{name: uploadAfterProperty, kind: kindLong, value: "0", valid: atLeast(0), own: true,
 		doc: "A tiered topic rolls and uploads a segment this many milliseconds after its first append. " +
 			"With 0 segments roll as in other topics."},

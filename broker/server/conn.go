@@ -88,7 +88,7 @@ func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 		waitForTurn: c.waitForTurn,
 		pool:        s.pool,
 		maxBytes:    s.cfg.MaxFrameBytes,
-		limitFor:    c.frameLimit,
+		checkSize:   c.checkFrameSize,
 		touch:       c.touch,
 		deadline:    &c.frameDeadline,
 		largeFrame:  &c.largeFrame,

@@ -2,12 +2,14 @@ package server
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/sys/yield"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // This file has the loop in which a connection's reader goroutine reads one frame (a request) after the other. Responses keep the
@@ -126,13 +128,15 @@ func (c *conn) waitForTurn(key int16) error {
 // only brokers may send it.
 const refusedFrame = 1 << 20
 
-// frameLimit returns the largest size of a frame with this API key. It is called before memory is
+// checkFrameSize refuses a frame that is too large for its API key, or for the broker's memory. It is called before memory is
 // allocated for the frame.
-func (c *conn) frameLimit(key, _ int16) int32 {
-	cfg := &c.srv.cfg
+func (c *conn) checkFrameSize(key int16, size int) error {
+	if size <= refusedFrame {
+		return nil
+	}
 	route := c.srv.routes.find(key)
 	if route == nil || (route.InterBroker && !c.hasBrokerRights()) {
-		return min(cfg.MaxFrameBytes, refusedFrame)
+		return &frameError{fmt.Sprintf("a frame of %d bytes is over the limit of %d for key %d", size, refusedFrame, key)}
 	}
-	return cfg.MaxFrameBytes
+	return c.srv.checkOneRequest(protocol.APIKey(key), size)
 }

@@ -59,7 +59,7 @@ func TestFetchesWithoutReadersTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const delay = 10 * time.Millisecond
 		var made atomic.Int32
-		h := start(t, "pipe", Config{FetchResponseBytes: 1 << 20}, Listener{}, echoRoute(), recordsRoute(func(int) []Range {
+		h := start(t, "pipe", Config{FetchResponseFiles: 4}, Listener{}, echoRoute(), recordsRoute(func(int) []Range {
 			made.Add(1)
 			return []Range{{File: coldDisk{delay}, Len: 1000}}
 		}))

@@ -41,7 +41,7 @@ type frameReader struct {
 
 	// The connection (conn.go) sets these callbacks. head is the beginning of a frame, after its size field.
 	budgetsFor       func(head []byte) *frameBudgets // the budgets for a large frame; nil if frames are not counted
-	limitFor         func(key, version int16) int32  // the size limit for the frames of an API key; at most maxBytes
+	checkSize        func(key int16, size int) error // refuses a frame that is within maxBytes, but still too large
 	waitUntilAllowed func(head []byte) error         // waits while the server is starting, or has too many connections; may be nil
 	waitForTurn      func(key int16) error           // waits for earlier responses, if a request with this key must do so
 	resumeReading    func() bool                     // allows reads again after interruptRead; false if the connection must end
@@ -144,9 +144,8 @@ func (f *frameReader) peekSizeAndKey() (size int, key int16, err error) {
 	}
 	header := f.buffered()[sizeFieldBytes:]
 	key = int16(binary.BigEndian.Uint16(header))
-	version := int16(binary.BigEndian.Uint16(header[2:]))
-	if limit := f.limitFor(key, version); size > int(limit) {
-		return 0, 0, &frameError{fmt.Sprintf("a frame of %d bytes is over the limit of %d for key %d", size, limit, key)}
+	if err := f.checkSize(key, size); err != nil {
+		return 0, 0, err
 	}
 	return size, key, nil
 }

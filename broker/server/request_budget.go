@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // Some requests take much more memory while they are handled than their frames (their bytes on the wire) do. Their handlers
@@ -29,11 +31,8 @@ func (r *Request) Reserve(ctx context.Context, n int) error {
 	if r.Listener.Internal { // the broker's requests to itself use no budgets
 		return nil
 	}
-	if most := r.conn.srv.cfg.MaxWorkBytes; int64(n) > most {
-		r.conn.srv.oversizedRequests.CountRefusal()
-		return &frameError{fmt.Sprintf("%s takes about %d MiB to handle, and the broker has %d MiB for one request: "+
-			"send smaller requests, or give the broker more memory",
-			r.Header.Key, n>>20, most>>20)}
+	if err := r.conn.srv.checkOneRequest(r.Header.Key, n); err != nil {
+		return err
 	}
 	bounded, cancel := context.WithTimeout(ctx, maxReserveWait)
 	defer cancel()
@@ -43,6 +42,17 @@ func (r *Request) Reserve(ctx context.Context, n int) error {
 	}
 	r.conn.admission.reserved += got // admission records what the request holds; got is 0 after an error
 	return err
+}
+
+// checkOneRequest refuses a request whose frame or handler needs n bytes, if that is more than MaxWorkBytes.
+func (s *Server) checkOneRequest(key protocol.APIKey, n int) error {
+	most := s.cfg.MaxWorkBytes
+	if int64(n) <= most {
+		return nil
+	}
+	s.oversizedRequests.CountRefusal()
+	return &frameError{fmt.Sprintf("%s takes about %d MiB to handle, and the broker has %d MiB for one request: "+
+		"send smaller requests, or give the broker more memory", key, n>>20, most>>20)}
 }
 
 // ReleaseReserved releases the bytes of Reserve before the handler returns, for handlers that wait

@@ -22,7 +22,7 @@ const (
 	minRoom = chunkSize / 2
 	// manyFiles is the most files that one response keeps open. Package fetch reads further partitions into memory.
 	manyFiles = 64
-	// scarceRoom is the room below which the budget counts as full.
+	// scarceRoom is the room below which the budget counts as full. A small budget has a lower threshold for its memory.
 	scarceRoom = 1 << 20
 )
 
@@ -61,11 +61,10 @@ func (r *Request) ResponseRoom(wanted int32) int32 {
 // that is promised to responses that are still being built, because most of them will use little of it. A shortage counts as a
 // "refusal", although the response only gets smaller.
 func (b *responseBudget) countShortages(wanted, roomInFiles int64) {
-	enough := min(wanted, scarceRoom)
-	if b.roomInMemory(b.usedBytes.Load()) < enough {
+	if b.roomInMemory(b.usedBytes.Load()) < min(wanted, b.scarceRoomInMemory()) {
 		b.shortages.CountRefusal()
 	}
-	if roomInFiles < enough {
+	if roomInFiles < min(wanted, scarceRoom) {
 		b.fetchLimits.fileShortages.CountRefusal()
 	}
 }
@@ -101,7 +100,12 @@ func (b *responseBudget) usedAndPromised() int64 {
 
 // isScarce reports whether there is little room for a response with records while this many bytes are in use.
 func (b *responseBudget) isScarce(used int64) bool {
-	return min(b.roomInMemory(used), b.roomInFiles()) < scarceRoom
+	return b.roomInMemory(used) < b.scarceRoomInMemory() || b.roomInFiles() < scarceRoom
+}
+
+// scarceRoomInMemory is scarceRoom, or less for a small budget. That would otherwise count as full while it is almost empty.
+func (b *responseBudget) scarceRoomInMemory() int64 {
+	return min(b.maxBytes/reducedDivisor, scarceRoom)
 }
 
 // shouldAvoidCopy reports whether a response should send a few records from their file, instead of growing its buffer for them.

@@ -86,6 +86,25 @@ func TestResponsesShrink(t *testing.T) {
 	}
 }
 
+// The smallest broker has 8 MiB for responses. One consumer that pauses does not fill them.
+func TestSmallBudgetIsNotFullWhileMostIsFree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := start(t, "pipe", Config{FetchResponseBytes: 8 << 20}, Listener{}, recordsRoute(func(room int) []Range {
+			return []Range{{File: bytes.NewReader(make([]byte, room)), Len: room}}
+		}))
+		paused, other := h.dial(), h.dial()
+		write(t, paused, frame(protocol.Fetch, 4, 1, ""))
+		synctest.Wait()
+		write(t, other, frame(protocol.Fetch, 4, 1, ""))
+		read(t, other)
+		if u := h.usage("client_fetch_responses"); u.Full != 0 {
+			t.Errorf("the usage is %+v, want no shortage", u)
+		}
+		time.Sleep(abandonedAfter + 2*sweepEvery)
+		read(t, paused)
+	})
+}
+
 // coldDisk is a file whose reads take a while.
 type coldDisk struct{ delay time.Duration }
 

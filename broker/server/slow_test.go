@@ -117,6 +117,17 @@ func TestReserveMoreThanAll(t *testing.T) {
 	})
 }
 
+// A frame that the broker has no memory for is refused before it is read, also if socket.request.max.bytes allows it.
+func TestFrameAboveTheMemoryForOneRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := start(t, "pipe", Config{WorkBytes: 100, MaxWorkBytes: 2 << 20}, Listener{}, echoRoute())
+		c := h.dial()
+		write(t, c, frame(protocol.Metadata, 1, 1, strings.Repeat("x", 3<<20))[:100])
+		expectClosed(t, c)
+		h.expectOneLine("Metadata takes about 3 MiB", "2 MiB for one request", "more memory")
+	})
+}
+
 // Frames that cannot wait in a socket have each taken a little memory. They all finish, and the memory stays bounded.
 func TestHalfReadFramesFinish(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -293,8 +293,8 @@ func TestCompactionLeavesAProcessorFree(t *testing.T) {
 	for codec := range Zstd + 1 {
 		b, visited := compactible(t, codec, CreateTime), 0
 		visit := func(Outline) bool {
-			if visited++; decompressors.Used() != 1 {
-				t.Errorf("%v: %d decompressions are counted while a record is visited, want 1", codec, decompressors.Used())
+			if visited++; decompressors.Load().Used() != 1 {
+				t.Errorf("%v: %d decompressions are counted while a record is visited, want 1", codec, decompressors.Load().Used())
 			}
 			return true
 		}
@@ -303,8 +303,8 @@ func TestCompactionLeavesAProcessorFree(t *testing.T) {
 		if err == nil {
 			_, _, err = c.Retain(nil, b, maxTestPayload, Horizon{}, visit)
 		}
-		if err != nil || visited != 10 || decompressors.Used() != 0 {
-			t.Errorf("%v: %d records were looked at, want 10; %d turns are left taken, %v", codec, visited, decompressors.Used(), err)
+		if err != nil || visited != 10 || decompressors.Load().Used() != 0 {
+			t.Errorf("%v: %d records were looked at, want 10; %d turns are left taken, %v", codec, visited, decompressors.Load().Used(), err)
 		}
 	}
 }

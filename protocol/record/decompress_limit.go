@@ -42,7 +42,7 @@ func MaxDecompressed(maxMessageBytes int32) int {
 
 var (
 	// decompressors limits how many goroutines decompress at a time.
-	decompressors = budget.NewSlots(math.MaxInt32)
+	decompressors atomic.Pointer[budget.Slots]
 	// largePayloadMemory limits the memory of the payloads above smallPayload.
 	largePayloadMemory atomic.Pointer[payloadMemory]
 	// memoryWaits counts the waits for largePayloadMemory.
@@ -59,11 +59,14 @@ type payloadMemory struct {
 	used  atomic.Int64
 }
 
-func init() { SetDecompressedBytes(LargePayload) }
+func init() {
+	SetDecompressors(math.MaxInt32)
+	SetDecompressedBytes(LargePayload)
+}
 
 // SetDecompressors sets how many goroutines of this process decompress at a time. Without a call, there is no limit.
-// It must not be called while any goroutine decompresses.
-func SetDecompressors(n int) { decompressors = budget.NewSlots(n) }
+// Goroutines that already decompress still count against the earlier limit.
+func SetDecompressors(n int) { decompressors.Store(budget.NewSlots(n)) }
 
 // SetDecompressedBytes sets the memory for all large payloads of this process. The default is
 // LargePayload. Payloads that are already open still count against the earlier limit.
@@ -75,7 +78,7 @@ func SetDecompressedBytes(limit int64) {
 func Budgets() []budget.Usage {
 	memory := largePayloadMemory.Load()
 	return []budget.Usage{
-		decompressors.Usage("decompressions"),
+		decompressors.Load().Usage("decompressions"),
 		memoryWaits.Usage("decompressed_batches", memory.limit, memory.used.Load()),
 	}
 }
@@ -148,8 +151,9 @@ func openLarge(src []byte, codec Codec, size, hint int, use func(payload []byte)
 // openWithin waits for a processor, decompresses a payload to at most size bytes, and calls use
 // with the result. hint is the expected size, or 0.
 func openWithin(buf *[]byte, src []byte, codec Codec, size, hint int, use func(payload []byte) error) error {
-	decompressors.Take()
-	defer decompressors.Release()
+	slots := decompressors.Load()
+	slots.Take()
+	defer slots.Release()
 	if hint > cap(*buf) {
 		*buf = slices.Grow((*buf)[:0], min(size, hint+hint/16)) // the hint may be a little low
 	}
@@ -163,7 +167,8 @@ func openWithin(buf *[]byte, src []byte, codec Codec, size, hint int, use func(p
 
 // withProcessor waits for a processor and calls use with a payload that is not compressed. use must not wait for anything.
 func withProcessor(payload []byte, use func(payload []byte) error) error {
-	decompressors.Take()
-	defer decompressors.Release()
+	slots := decompressors.Load()
+	slots.Take()
+	defer slots.Release()
 	return use(payload)
 }

@@ -75,7 +75,7 @@ func TestBoundOfDecompressed(t *testing.T) {
 // the fewer are open. All of them need a processor.
 func TestFewBatchesAreOpenAtOnce(t *testing.T) {
 	const processors = 6
-	defer SetDecompressors(decompressors.Size())
+	defer SetDecompressors(decompressors.Load().Size())
 	SetDecompressors(processors)
 	for name, c := range map[string]struct{ size, most int }{
 		"large":    {mediumPayload + 1, 1},
@@ -145,7 +145,7 @@ func TestNewBatchIsCompressedWhileThePayloadIsOpen(t *testing.T) {
 	} {
 		open := false
 		gzipWriters[defaultGzipLevel] = sync.Pool{New: func() any {
-			open = decompressors.Used() > 0
+			open = decompressors.Load().Used() > 0
 			return nil
 		}}
 		if err := convert(); err != nil || !open {

@@ -20,17 +20,19 @@ import (
 const heapShare = 0.75
 
 // Limit keeps the heap at somewhat more than the live heap, and within the available memory of the container or host.
-// If GOMEMLIMIT or GOGC is set in the environment, the Go runtime applies these instead.
+// If GOMEMLIMIT or GOGC has a value in the environment, the Go runtime applies these instead.
 //
 // Limit returns the maximum size of the heap (math.MaxInt64 if there is no limit), and a function to call when the broker is
 // ready. Until that call, the memory limit is maxBytes, and only GOGC follows the live heap.
 func Limit(logger *slog.Logger, memory memlimit.Provider) (maxBytes int64, started func()) {
+	unsetIfEmpty("GOMEMLIMIT", "AUTOMEMLIMIT")
 	maxBytes, err := memlimit.Set(memlimit.WithRatio(heapShare), memlimit.WithProvider(memory))
 	if err != nil {
 		logger.Warn("the heap has no limit, because the available memory is unknown; set GOMEMLIMIT", "err", err)
 	} else {
 		logger.Debug("heap limit", "bytes", maxBytes)
 	}
+	warnIfTooSmall(logger, maxBytes)
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return maxBytes, func() {}
 	}
@@ -43,6 +45,25 @@ func Limit(logger *slog.Logger, memory memlimit.Provider) (maxBytes int64, start
 		t.started()
 		adapt()
 	}
+}
+
+// unsetIfEmpty removes empty variables from the environment. Templates of containers and services often leave such variables. Go's
+// runtime ignores them, but package memlimit would leave the heap without a limit.
+func unsetIfEmpty(names ...string) {
+	for _, name := range names {
+		if os.Getenv(name) == "" {
+			os.Unsetenv(name)
+		}
+	}
+}
+
+// warnIfTooSmall only warns, because an almost idle broker needs less than the smallest heap.
+func warnIfTooSmall(logger *slog.Logger, maxBytes int64) {
+	if maxBytes >= sizing.SmallestHeapBytes {
+		return
+	}
+	logger.Warn("the broker has less memory than it needs, so the system may kill it under load; "+
+		"give it at least 128 MiB, and set no GOMEMLIMIT below 96 MiB", "heap limit", sizing.Bytes.Format(maxBytes))
 }
 
 // memory is the memory usage of the process in bytes.

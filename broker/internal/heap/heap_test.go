@@ -40,6 +40,18 @@ func TestLimit(t *testing.T) {
 	if l, said := size(memlimit.Limit(1 << 30)); l != 768*mib || said != "" {
 		t.Errorf("1 GiB of memory: limit %d, log line %q; want 768 MiB and none", l, said)
 	}
+	if l, said := size(memlimit.Limit(128 * mib)); l != sizing.SmallestHeapBytes || said != "" {
+		t.Errorf("128 MiB of memory: limit %d, log line %q; want the smallest heap and none", l, said)
+	}
+	if l, said := size(memlimit.Limit(64 * mib)); l != 48*mib || !strings.Contains(said, "at least 128 MiB") {
+		t.Errorf("64 MiB of memory: limit %d, log line %q; want 48 MiB and a warning", l, said)
+	}
+	for _, name := range []string{"GOMEMLIMIT", "AUTOMEMLIMIT"} {
+		t.Setenv(name, "")
+		if l, said := size(memlimit.Limit(1 << 30)); l != 768*mib || said != "" {
+			t.Errorf("an empty %s: limit %d, log line %q; want 768 MiB and none", name, l, said)
+		}
+	}
 	if p := debug.SetGCPercent(100); p != 100 {
 		t.Errorf("GOGC was changed to %d, although the environment sets it", p)
 	}

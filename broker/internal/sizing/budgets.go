@@ -19,7 +19,7 @@ type Budget struct {
 	Metric string
 
 	What     string // such as "memory for transactional ids"; doctor says "It limits WHAT to 48 MiB"
-	Follows  string // how the value depends on the host, such as "1/16 of the heap"
+	Follows  string // how the value depends on the host, such as "1/16 of the heap"; for a buffer, from a small heap on
 	Unit     Unit
 	Value    func(Host) int64
 	Setting  string // the setting that overrides the value; empty if there is none

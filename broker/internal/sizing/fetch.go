@@ -3,20 +3,17 @@ package sizing
 // This file has the budgets for fetches. A budget is a limit on memory or on concurrent work. Most are a share of the heap or of
 // the cores of the host, so that they need no setting. The table fetchBudgets at the end describes them for operators.
 
-// minFetchBytes is the least memory of a budget for fetches.
-const minFetchBytes = 16 << 20
-
 // ClientSessionBytes is the memory for the fetch sessions of clients.
-func (h Host) ClientSessionBytes() int64 { return max(h.HeapBytes/12, minFetchBytes) }
+func (h Host) ClientSessionBytes() int64 { return h.HeapBytes / 12 }
 
 // FollowerSessionBytes is the memory for the fetch sessions of followers. A partition in a session takes about a thirtieth
 // of the memory of its replica. So an eighth of the heap is enough for several followers of each partition, even if the heap is
 // full of replicas.
-func (h Host) FollowerSessionBytes() int64 { return max(h.HeapBytes/8, minFetchBytes) }
+func (h Host) FollowerSessionBytes() int64 { return h.HeapBytes / 8 }
 
 // WaitingFetchBytes is the memory for the partitions of fetches without a session, while these wait for records. Clients and
 // followers each have this much.
-func (h Host) WaitingFetchBytes() int64 { return max(h.HeapBytes/16, minFetchBytes) }
+func (h Host) WaitingFetchBytes() int64 { return h.HeapBytes / 16 }
 
 // LightWaitBytes is the memory for the fetches that wait although WaitingFetchBytes is used up. Such a light wait keeps
 // only one bit for each partition.
@@ -27,14 +24,14 @@ func (h Host) LightWaitBytes() int64 { return h.WaitingFetchBytes() / 4 }
 const OldFetchesAtOnce = 12
 
 // FetchWorkBytes is the memory for large fetches while their handlers run. Clients and followers each have this much.
-func (h Host) FetchWorkBytes() int64 { return max(h.HeapBytes/48, minFetchBytes) }
+func (h Host) FetchWorkBytes() int64 { return h.buffer(1<<20, h.HeapBytes/48) }
 
 // LargeFetchesAtOnce is how many fetches of clients that name many partitions run at the same time. The same limit applies
 // to building the responses of such fetches after they have waited.
 func (h Host) LargeFetchesAtOnce() int { return max(h.Cores/2, 1) }
 
 // RemoteSearchBytes is the memory for ListOffsets requests that wait for tiered storage.
-func (h Host) RemoteSearchBytes() int64 { return max(h.HeapBytes/48, minFetchBytes) }
+func (h Host) RemoteSearchBytes() int64 { return h.buffer(1<<20, h.HeapBytes/48) }
 
 const (
 	lightWaitNote    = "A further fetch waits lightly: a record ends its wait with an empty response, and comes with the next fetch."
@@ -49,37 +46,37 @@ const (
 var fetchBudgets = []Budget{
 	{
 		Name: "client_fetch_sessions", What: "memory for the fetch sessions of clients",
-		Follows: "1/12 of the heap, at least 16 MiB", Value: Host.ClientSessionBytes,
+		Follows: "1/12 of the heap", Value: Host.ClientSessionBytes,
 		WhenFull: "A further consumer fetches without a session, so each of its fetches names all its partitions.",
 		Advice:   "Raise or remove max.incremental.fetch.session.cache.slots if it is set, or give the broker more memory.",
 	},
 	{
 		Name: "follower_fetch_sessions", What: "memory for the fetch sessions of followers",
-		Follows: "1/8 of the heap, at least 16 MiB", Value: Host.FollowerSessionBytes,
+		Follows: "1/8 of the heap", Value: Host.FollowerSessionBytes,
 		WhenFull: "A further fetcher copies without a session, and writes with acks=all take longer.",
 		Advice:   "Give the broker more memory, or let it lead fewer partitions.",
 	},
 	{
 		Name: "client_waiting_fetches", What: "memory for the partitions of consumers without a fetch session",
-		Follows: "1/16 of the heap, at least 16 MiB", Value: Host.WaitingFetchBytes,
+		Follows: "1/16 of the heap", Value: Host.WaitingFetchBytes,
 		WhenFull: lightWaitNote,
 		Advice:   "Give the broker more memory, or let each consumer read fewer partitions.",
 	},
 	{
 		Name: "follower_waiting_fetches", What: "memory for the partitions of followers without a fetch session",
-		Follows: "1/16 of the heap, at least 16 MiB", Value: Host.WaitingFetchBytes,
+		Follows: "1/16 of the heap", Value: Host.WaitingFetchBytes,
 		WhenFull: lightWaitNote,
 		Advice:   "Give the broker more memory, or let it lead fewer partitions.",
 	},
 	{
 		Name: "light_fetch_waits", What: "memory for fetches that wait lightly",
-		Follows: "1/64 of the heap, at least 4 MiB", Value: Host.LightWaitBytes,
+		Follows: "1/64 of the heap", Value: Host.LightWaitBytes,
 		WhenFull: "A further fetch waits for up to 500 ms, and no record ends that wait.",
 		Advice:   "Give the broker more memory, or spread the consumers over more brokers.",
 	},
 	{
 		Name: "fetch_work", What: "memory to read fetches of more than 32 partitions",
-		Follows: "1/48 of the heap, at least 16 MiB; as much again for followers", Value: Host.FetchWorkBytes, HarmlessFor: burstDuration,
+		Follows: "1/48 of the heap; as much again for followers", Value: Host.FetchWorkBytes, HarmlessFor: burstDuration,
 		WhenFull: "A further fetch shares the memory of other large requests, and may wait for it.",
 		Advice:   "Give the broker more memory, or let each consumer read fewer partitions.",
 	},
@@ -107,7 +104,7 @@ var fetchBudgets = []Budget{
 	},
 	{
 		Name: "remote_searches", What: "memory for ListOffsets requests that wait for tiered storage",
-		Follows: "1/48 of the heap, at least 16 MiB", Value: Host.RemoteSearchBytes,
+		Follows: "1/48 of the heap", Value: Host.RemoteSearchBytes,
 		WhenFull: "The partitions get an error, and the client asks again.",
 		Advice:   "Find out why tiered storage is slow, or give the broker more memory.",
 	},

@@ -10,7 +10,7 @@ const defaultHeapBytes = 1 << 30
 // Host has the resources that a broker may use.
 type Host struct {
 	HeapBytes int64 // the limit of the heap
-	Cores     int
+	Cores     int   // those that the budgets follow
 }
 
 // Of returns a host with this limit of the heap and this many cores. Without a limit, it assumes 1 GiB.
@@ -18,5 +18,8 @@ func Of(heapBytes int64, cores int) Host {
 	if heapBytes <= 0 || heapBytes == math.MaxInt64 { // MaxInt64 is how Go's runtime says "no limit"
 		heapBytes = defaultHeapBytes
 	}
-	return Host{HeapBytes: heapBytes, Cores: max(cores, 1)}
+	h := Host{HeapBytes: heapBytes}
+	// A container with little memory often sees all cores of its host. Work on each of them would take memory that it does not have.
+	h.Cores = int(h.buffer(2, int64(max(cores, 1))))
+	return h
 }

@@ -9,11 +9,10 @@ import "github.com/gracchus-mq/gracchus/config"
 const keyBytes = 128 << 20
 
 // Cleaner returns the settings of compaction with defaults that fit the host. Values that the user has set are kept. By default
-// the keys get 1/32 of the heap, and at least keyBytes. There is one thread for each 8 cores, but only so many that each has keyBytes
-// of that memory. There is at least one thread.
+// there is one thread for each 8 cores, but only so many that each has keyBytes for its keys. There is at least one thread.
 func (h Host) Cleaner(c config.Cleaner) config.Cleaner {
 	if !c.DedupeBytesGiven {
-		c.DedupeBytes = max(keyBytes, h.HeapBytes/32)
+		c.DedupeBytes = h.buffer(8<<20, max(keyBytes, h.HeapBytes/32))
 	}
 	if !c.ThreadsGiven {
 		c.Threads = max(min(h.Cores/8, int(c.DedupeBytes/keyBytes)), 1)

@@ -14,6 +14,8 @@ func TestCleaner(t *testing.T) {
 		threads int
 		bytes   int64
 	}{
+		{smallest, nil, 1, 8 << 20},
+		{smallest, map[string]string{memory: "33554432"}, 1, 32 << 20},
 		{small, nil, 1, 128 << 20},
 		{Of(small.HeapBytes, 64), nil, 1, 128 << 20},
 		{large, nil, 8, 6 << 30},

@@ -21,9 +21,10 @@ func TestReferencePage(t *testing.T) {
 		}
 		return "`" + name + "`"
 	}
-	table := reference.Header("Budget", "Follows", "Small", "Large", "Setting", "When it is full", "Label or metric")
+	table := reference.Header("Budget", "Follows", "Smallest", "Small", "Large", "Setting", "When it is full", "Label or metric")
 	for _, b := range Budgets {
-		table += reference.Row(b.What, code.ReplaceAllStringFunc(b.Follows, asCode), b.Unit.Format(b.Value(small)), b.Unit.Format(b.Value(large)),
+		table += reference.Row(b.What, code.ReplaceAllStringFunc(b.Follows, asCode),
+			b.Unit.Format(b.Value(smallest)), b.Unit.Format(b.Value(small)), b.Unit.Format(b.Value(large)),
 			asCode(b.Setting), code.ReplaceAllStringFunc(b.WhenFull, asCode), asCode(cmp.Or(b.Name, b.Metric)))
 	}
 	reference.CheckPart(t, "limits.md", table)

@@ -4,19 +4,20 @@ package sizing
 // h.workSteps(n) is the factor min(cores / n, heap / 768 MiB), rounded down, and at least 1.
 
 // RemoteReadBytes is the memory for all reads from tiered storage, with their read-ahead and indexes.
-func (h Host) RemoteReadBytes() int64 { return max(64<<20, h.HeapBytes/32) }
+func (h Host) RemoteReadBytes() int64 { return h.buffer(8<<20, max(64<<20, h.HeapBytes/32)) }
 
 // Downloads is how many downloads from tiered storage run at a time. They mostly wait for the store.
-func (h Host) Downloads() int { return 128 * h.workSteps(8) }
+func (h Host) Downloads() int { return int(h.buffer(16, 128)) * h.workSteps(8) }
 
 // DownloadCores is how many downloads read from their sockets at a time. The other cores are free for producers.
 func (h Host) DownloadCores() int { return max(h.Cores/2, 1) }
 
-// Uploads is how many segments are uploaded to tiered storage at a time. A small host has Kafka's default.
-func (h Host) Uploads() int { return 10 * h.workSteps(16) }
+// Uploads is how many segments are uploaded to tiered storage at a time. A small host has Kafka's default. An upload that
+// compresses or encrypts takes about 16 MiB.
+func (h Host) Uploads() int { return int(h.buffer(1, 10)) * h.workSteps(16) }
 
 // MirrorBytes is the memory for the fetch responses of all mirrors. 64 MiB are enough for four fetchers at full speed.
-func (h Host) MirrorBytes() int64 { return min(h.HeapBytes/8, max(64<<20, h.HeapBytes/32)) }
+func (h Host) MirrorBytes() int64 { return h.buffer(4<<20, max(64<<20, h.HeapBytes/32)) }
 
 // remoteBudgets describes these limits for the reference documentation and for "gracchus doctor". Follows says how a limit
 // depends on the host. HarmlessFor is how long a limit may be reached before doctor reports it.
@@ -49,7 +50,7 @@ var remoteBudgets = []Budget{
 	},
 	{
 		Name: "mirror_responses", What: "memory for the fetches of all mirrors",
-		Follows: "1/32 of the heap, at least 64 MiB, at most 1/8", Value: Host.MirrorBytes, HarmlessFor: catchUpDuration,
+		Follows: "1/32 of the heap, at least 64 MiB", Value: Host.MirrorBytes, HarmlessFor: catchUpDuration,
 		WhenFull: "The responses get smaller, so mirrors of a distant source copy more slowly.",
 		Advice:   "Give the broker more memory if gracchus_mirror_lag_seconds grows.",
 	},

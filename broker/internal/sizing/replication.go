@@ -14,7 +14,7 @@ func (h Host) ReplicaFetchers(others int) int {
 }
 
 // ReplicaResponseBytes is the memory for the responses that followers get from all their leaders together.
-func (h Host) ReplicaResponseBytes() int64 { return max(h.HeapBytes/4, 64<<20) }
+func (h Host) ReplicaResponseBytes() int64 { return h.buffer(4<<20, h.HeapBytes/4) }
 
 // CopySteps is the number of steps between two pauses, when a follower catches up or a log moves between disks. Each step
 // copies one piece of the log. The pause leaves a core to producers, which matters less with many cores. The number has an upper
@@ -23,7 +23,7 @@ func (h Host) CopySteps() int { return min(max(h.Cores/2, 1), 8) }
 
 // DirectoryAppendBytes is how many bytes of clients' records may wait for one log directory. It is a small part of the memory
 // for requests, so that a disk that hangs leaves memory for the requests to other disks.
-func (h Host) DirectoryAppendBytes() int64 { return max(h.HeapBytes/32, 28<<20) }
+func (h Host) DirectoryAppendBytes() int64 { return h.buffer(2<<20, max(h.HeapBytes/32, 28<<20)) }
 
 // LogWorkers is how many logs are loaded at a time, and how many partitions change their role at a time. It is twice the
 // cores, because both kinds of work spend a part of their time waiting for a disk.
@@ -49,7 +49,7 @@ var replicationBudgets = []Budget{
 	},
 	{
 		Name: "replica_responses", What: "memory for the responses of all leaders",
-		Follows: "1/4 of the heap, at least 64 MiB", Value: Host.ReplicaResponseBytes, HarmlessFor: catchUpDuration,
+		Follows: "1/4 of the heap", Value: Host.ReplicaResponseBytes, HarmlessFor: catchUpDuration,
 		WhenFull: "Each fetcher gets an equal part, so followers need more requests. A larger batch is fetched whole.",
 		Advice:   "Give the broker more memory, or lower num.replica.fetchers if it is set.",
 	},

@@ -11,19 +11,19 @@ import (
 // A typical budget has a fixed part, which suits a small heap of 768 MiB, and a share of furtherHeap, which is the heap above that.
 
 // RequestBytes is the memory for requests above 8 KiB, while they arrive and are handled.
-func (h Host) RequestBytes() int64 { return 112<<20 + h.furtherHeap()/12 }
+func (h Host) RequestBytes() int64 { return h.buffer(8<<20, 112<<20+h.furtherHeap()/12) }
 
 // WorkBytes is the memory that the handlers of large requests need beside the requests.
-func (h Host) WorkBytes() int64 { return 64<<20 + h.furtherHeap()/32 }
+func (h Host) WorkBytes() int64 { return h.buffer(4<<20, 64<<20+h.furtherHeap()/32) }
 
 // MaxWorkBytes is the most memory for the handler of one request. A request that needs more than WorkBytes is handled alone.
-func (h Host) MaxWorkBytes() int64 { return max(h.HeapBytes/2, h.WorkBytes()) }
+func (h Host) MaxWorkBytes() int64 { return max(h.HeapBytes, SmallestHeapBytes) / 2 }
 
 // ResponseBytes is the memory for responses without records, while they are sent.
-func (h Host) ResponseBytes() int64 { return 64<<20 + h.furtherHeap()/32 }
+func (h Host) ResponseBytes() int64 { return h.buffer(2<<20, 64<<20+h.furtherHeap()/32) }
 
 // FetchResponseBytes is the memory for responses with records. Records that are sent from files take none.
-func (h Host) FetchResponseBytes() int64 { return 128<<20 + h.furtherHeap()/12 }
+func (h Host) FetchResponseBytes() int64 { return h.buffer(8<<20, 128<<20+h.furtherHeap()/12) }
 
 // FetchResponseFiles is how many files the responses with records may keep open, if logFiles log files may be open.
 // It is at least 256, because with fewer even an idle broker would have to send smaller responses.
@@ -34,11 +34,10 @@ func FetchResponseFiles(logFiles int) int { return max(logFiles/2, 256) }
 func (h Host) FetchesAtOnce() int { return 16 * max(h.Cores, 2) }
 
 // LoginBytes is the memory for packets above 8 KiB of clients that are not authenticated yet.
-func (h Host) LoginBytes() int64 { return 8<<20 + h.furtherHeap()/256 }
+func (h Host) LoginBytes() int64 { return h.buffer(1<<20, 8<<20+h.furtherHeap()/256) }
 
-// PendingHandshakes is how many TLS handshakes may wait for their clients: 1000, and one for each further MiB of heap. Each takes
-// some 30 KiB.
-func (h Host) PendingHandshakes() int { return 1000 + int(h.furtherHeap()>>20) }
+// PendingHandshakes is how many TLS handshakes may wait for their clients. Each takes some 30 KiB.
+func (h Host) PendingHandshakes() int { return int(h.buffer(125, 1000+h.furtherHeap()>>20)) }
 
 // OverflowConnections is how many connections the inter-broker listener still accepts when the limits of connections are reached,
 // so that clients cannot lock other brokers out. On these connections, brokers are served and clients wait. The connections take
@@ -57,7 +56,7 @@ func (h Host) HandshakesAtOnce() int { return max(h.Cores/2, 1) }
 //     rush of work at a start or a fail-over.
 var serverBudgets = slices.Concat(serverBudgetsOf("client"), serverBudgetsOf("broker"), []Budget{
 	{
-		Name: "one_request", What: "memory to handle one request", Follows: "1/2 of the heap, at least 64 MiB", Value: Host.MaxWorkBytes,
+		Name: "one_request", What: "memory to handle one request", Follows: "1/2 of the heap", Value: Host.MaxWorkBytes,
 		WhenFull: "The connection is closed, and the log says how much the request needs.",
 		Advice:   "Find the client in the log, and let it send smaller requests, or give the broker more memory.",
 	},

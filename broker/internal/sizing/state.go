@@ -32,7 +32,7 @@ func (h Host) ShareStateBytes() int64 { return h.HeapBytes / 16 }
 func (h Host) RelayBytes() int64 { return h.HeapBytes / 8 }
 
 // RelayCacheBytes is the memory for the records that relay topics have read from their logs, and will soon need again.
-func (h Host) RelayCacheBytes() int64 { return max(64<<20, h.HeapBytes/32) }
+func (h Host) RelayCacheBytes() int64 { return h.buffer(4<<20, max(64<<20, h.HeapBytes/32)) }
 
 // stateBudgets describes the sizes above, for the table in docs/reference/limits.md and the advice of gracchus doctor. Follows says
 // how a size depends on the host, and WhenFull what happens at the limit. HarmlessFor is how long a budget may be full before

@@ -2,9 +2,21 @@ package sizing
 
 // This file has the helpers with which the broker's limits (budgets) grow with the memory and the cores of its host.
 
-// smallHeapBytes is the heap limit on a host with 1 GiB of memory, called a small heap. Budgets that are computed with the
-// methods in this file have their minimum up to this size, and grow above it.
+// smallHeapBytes is the heap limit on a host with 1 GiB of memory, called a small heap. Budgets grow in steps of this size.
 const smallHeapBytes = 768 << 20
+
+// SmallestHeapBytes is the heap limit on a host with 128 MiB of memory, which is the least that a broker needs.
+const SmallestHeapBytes = 96 << 20
+
+// buffer returns the size of a budget that traffic alone can fill, however few partitions and groups there are. From a small heap
+// on, that is usual. A smaller heap has no room for a peak in several such budgets, so there they must all fit into it together.
+// Each then has the size smallest in the smallest heap, and grows in proportion to the heap, up to usual.
+func (h Host) buffer(smallest, usual int64) int64 {
+	if h.HeapBytes >= smallHeapBytes {
+		return usual
+	}
+	return min(smallest*max(h.HeapBytes, SmallestHeapBytes)/SmallestHeapBytes, usual)
+}
 
 // furtherHeap returns by how much the heap exceeds a small one.
 func (h Host) furtherHeap() int64 { return max(h.HeapBytes-smallHeapBytes, 0) }

@@ -23,10 +23,12 @@ func (h Host) Conversions() int { return h.Cores }
 func (h Host) LargeBatches() int { return h.workSteps(2) }
 
 // DecompressedBytes is the memory for all decompressed batches that are larger than 1 MiB.
-func (h Host) DecompressedBytes() int64 { return int64(h.LargeBatches()) * record.LargePayload }
+func (h Host) DecompressedBytes() int64 {
+	return h.buffer(4<<20, int64(h.LargeBatches())*record.LargePayload)
+}
 
 // Decoders is how many partitions may hold decoded batches at a time. Queues (share groups) and relay topics each have this limit.
-func (h Host) Decoders() int { return 4 * h.workSteps(4) }
+func (h Host) Decoders() int { return int(h.buffer(2, 4)) * h.workSteps(4) }
 
 // DeadLetterWriters is how many partitions of queues hold dead letters, the copies of failed records, in memory at a time.
 func (h Host) DeadLetterWriters() int { return 2 * h.Decoders() }
