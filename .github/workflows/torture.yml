@@ -43,6 +43,7 @@ jobs:
           - walks
           - powerloss
           - hostile
+          - memory
           - acls
           - logins
           - switch

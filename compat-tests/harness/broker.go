@@ -22,6 +22,7 @@ type Options struct {
 	JavaOpts   string   // KAFKA_OPTS: options of Kafka's JVM, of which Gracchus reads those about security
 	Env        []string // more variables for Gracchus, as NAME=VALUE
 	OpenFiles  int      // limit of open files for Gracchus (ulimit -n); 0 means the test's own limit
+	Cgroup     string   // the directory of a cgroup in which Gracchus starts, see MemoryCgroup; "" means that of the test
 	Binary     string   // the binary of another build of Gracchus; "" means Binary(t)
 	Release    string   // of Kafka: "" means 3.9.2, see scripts/kafka for others
 	Measured   bool     // start Kafka's JVM with the settings of Kafka's own start script, not with those for a fast start
@@ -138,6 +139,10 @@ func LaunchGracchus(t TB, o Options) *Broker {
 	if o.OpenFiles > 0 {
 		limit := fmt.Sprintf(`ulimit -n %d && exec "$0" "$@"`, o.OpenFiles)
 		cmd = exec.Command("bash", append([]string{"-c", limit, binary}, args...)...)
+	}
+	if o.Cgroup != "" { // the broker reads its limits at the start, so it cannot be moved later
+		const enter = `echo $$ >"$0/cgroup.procs" && exec "$@"`
+		cmd = exec.Command("bash", append([]string{"-c", enter, o.Cgroup}, cmd.Args...)...)
 	}
 	cmd.Env = append(os.Environ(), "KAFKA_OPTS="+o.JavaOpts, noInstanceMetadata)
 	cmd.Env = append(cmd.Env, o.Env...)

@@ -83,7 +83,7 @@ func TestGateHasItsSmokeTests(t *testing.T) {
 
 func TestGateAndRestRunEachTestOnce(t *testing.T) {
 	onlyInTortures := regexp.MustCompile(
-		` Test(Mixed|Mirror|TieredReplacement|OlderKafka|FalseAlarms|EvictionSetups|EveryLogin|RecordLogins|Kubernetes|Podman)`)
+		` Test(Mixed|Mirror|TieredReplacement|OlderKafka|FalseAlarms|EvictionSetups|EveryLogin|RecordLogins|Kubernetes|Podman|SmallestMemory)`)
 	gate, rest, all := runsOf(t, ""), runsOf(t, "rest"), runsOf(t, "all")
 	for _, test := range compatTests(t) {
 		if gate[test]+rest[test] != all[test] || all[test] > 1 {

@@ -6,7 +6,7 @@ smoke_tests='TestSarama|TestFranz|TestKcat|TestJava4|TestTransactions'
 limit_tests='TestOrderedQueueWithManyKeys|TestThrottleTimes|TestThrottledMove|TestControllerKilled|TestEmbeddedRestart'
 limit_tests+='|TestFaults|TestGroups|TestVersion2Transactions' # they limit the time of each fail-over
 # Only scripts/torture runs these. It also has further tests of mirrors, tiers and mixed clusters.
-torture_tests='TestRecordLogins|TestEveryLogin|TestOlderKafka|TestFalseAlarms|TestEvictionSetups'
+torture_tests='TestRecordLogins|TestEveryLogin|TestOlderKafka|TestFalseAlarms|TestEvictionSetups|TestSmallestMemory'
 
 takeover_tests='TestTakeOver|TestZnodes'
 
