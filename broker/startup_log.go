@@ -19,7 +19,8 @@ func logReport(logger *slog.Logger, r config.Report) {
 	}
 	if len(r.Assumed) > 0 {
 		logger.Info("these properties are not set; their defaults are for a small cluster, "+
-			"because ZooKeeper is embedded, __consumer_offsets has few replicas, or gracchus.remote.url is set",
+			"because ZooKeeper is embedded, the container's settings suggest few brokers, __consumer_offsets has few replicas, "+
+			"or gracchus.remote.url is set",
 			"properties", strings.Join(r.Assumed, " "))
 	}
 	for _, n := range r.Notes {

@@ -40,10 +40,14 @@ func loadContainer(root, file string, environ, overrides []string) (*Settings, R
 	}
 	isKRaft := trim(c.Properties[processRoles]) != "" // read now, because kraft.convertToZooKeeper removes the settings for KRaft
 	kraft := kraftSettings{Container: c}
+	brokers := kraft.suggestedSize() // also read now
 	if err := kraft.convertToZooKeeper(dirs); err != nil {
 		return nil, Report{}, err
 	}
 	c.AddDefaults(dirs, isKRaft) // for the listeners and the broker id
+	if brokers == unknownSize && c.DefaultsToSingleBroker() {
+		brokers = 1
+	}
 	// By default, ZooKeeper runs inside the broker, and a new group starts without a delay.
 	defaults := map[string]string{
 		"zookeeper.connect":                        embedded,
@@ -57,7 +61,7 @@ func loadContainer(root, file string, environ, overrides []string) (*Settings, R
 	if err := applyOverrides(given, overrides); err != nil {
 		return nil, Report{}, err
 	}
-	settings, report, err := parseForProcess(given, func() (JVM, error) { return containerJVM(c) })
+	settings, report, err := parseForProcess(given, brokers, func() (JVM, error) { return containerJVM(c) })
 	if err != nil {
 		return nil, Report{}, err
 	}

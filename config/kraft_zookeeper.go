@@ -21,12 +21,7 @@ import (
 //   - This process is the first controller. It runs the ZooKeeper for all brokers, on its controller listener.
 //   - Another process is the first controller. The broker connects to that controller's address.
 func (c kraftSettings) chooseZooKeeper(ownListeners []Listener) error {
-	property := quorumVoters
-	controllers := splitNonEmpty(c.Properties[quorumVoters])
-	if len(controllers) == 0 {
-		property = quorumServers
-		controllers = splitNonEmpty(c.Properties[quorumServers])
-	}
+	controllers, property := c.controllers()
 	if len(controllers) == 0 {
 		return nil
 	}
@@ -62,6 +57,25 @@ func (c kraftSettings) chooseZooKeeper(ownListeners []Listener) error {
 			"set KAFKA_ZOOKEEPER_CONNECT to a ZooKeeper of your own")
 	}
 	return nil
+}
+
+// controllers returns the entries in the list of controllers, and the property that has the list.
+func (c kraftSettings) controllers() (entries []string, property string) {
+	if voters := splitNonEmpty(c.Properties[quorumVoters]); len(voters) > 0 {
+		return voters, quorumVoters
+	}
+	return splitNonEmpty(c.Properties[quorumServers]), quorumServers
+}
+
+// suggestedSize returns the number of brokers that the list of controllers suggests, or unknownSize. If this broker is one of
+// several controllers, the others are taken for brokers too. So they all get the same defaults, whichever runs the ZooKeeper.
+func (c kraftSettings) suggestedSize() int {
+	controllers, _ := c.controllers()
+	isController := slices.Contains(splitNonEmpty(strings.ToLower(c.Properties[processRoles])), "controller")
+	if !isController || len(controllers) < 2 {
+		return unknownSize
+	}
+	return len(controllers)
 }
 
 // voterID returns the id in id@host:port, or 0.

@@ -34,7 +34,7 @@ func Load(file string, overrides []string) (*Settings, Report, error) {
 	if file == "" {
 		allowLocalActions(given)
 	}
-	return parseForProcess(given, readJVM)
+	return parseForProcess(given, unknownSize, readJVM)
 }
 
 // readGiven returns the properties in a file, or those of builtInProperties if file is "", with the overrides applied.
@@ -70,8 +70,8 @@ func builtInWith(overrides []string) (map[string]string, error) {
 
 // parseForProcess is parse for a broker that runs as a process of its own. It also refuses paths in the
 // private temporary directory of a systemd service, because systemd deletes that when the service stops.
-func parseForProcess(given map[string]string, java func() (JVM, error)) (*Settings, Report, error) {
-	s, r, err := parse(given, java)
+func parseForProcess(given map[string]string, brokers int, java func() (JVM, error)) (*Settings, Report, error) {
+	s, r, err := parse(given, brokers, java)
 	if err != nil {
 		return nil, r, err
 	}

@@ -9,23 +9,30 @@ import (
 
 // Parse is Load for properties in memory. It treats them as the content of a file, so
 // zookeeper.connect is required.
-func Parse(given map[string]string) (*Settings, Report, error) { return parse(given, readJVM) }
+func Parse(given map[string]string) (*Settings, Report, error) {
+	return parse(given, unknownSize, readJVM)
+}
 
 // parse adds defaults to the properties, checks each property by itself, builds the broker's settings, and then checks those as
-// a whole. The function java returns the options that were meant for Kafka's JVM.
-func parse(given map[string]string, java func() (JVM, error)) (*Settings, Report, error) {
+// a whole. The function java returns the options that were meant for Kafka's JVM. For brokers, see assumeSmallCluster.
+func parse(given map[string]string, brokers int, java func() (JVM, error)) (*Settings, Report, error) {
 	resolved, warnings, err := resolve(given) // replaces references to config providers, such as ${file:PATH:KEY}
 	if err != nil {
 		return nil, Report{}, err
 	}
 	static := maps.Clone(resolved) // gets the defaults too, whereas resolved keeps only what the user wrote
 	setBothIDs(static)
-	assumed := assumeDefaults(static)
+	lowered := assumeSmallCluster(static, brokers)
+	assumed := slices.Clone(lowered)
+	if trim(static[remoteURLProperty]) != "" {
+		assumed = append(assumed, assume(static, withRemoteURL)...)
+	}
+	slices.Sort(assumed)
 	if err := checkEach(static); err != nil {
 		return nil, Report{}, err
 	}
 	warnings = append(warnings, acceptGeneratedID(static)...) // may change static, to allow a broker.id that ZooKeeper once generated
-	s, err := newSettings(static, java)
+	s, err := newSettings(static, lowered, java)
 	if err != nil {
 		return nil, Report{}, err
 	}
@@ -53,27 +60,6 @@ func setBothIDs(static map[string]string) {
 
 // embedded, as the value of zookeeper.connect, runs ZooKeeper inside the broker.
 const embedded = "embedded"
-
-// withEmbedded has defaults that apply with the embedded ZooKeeper. With Kafka's defaults a single
-// broker could not create the topics of the coordinators, and no group would find its coordinator.
-var withEmbedded = map[string]string{
-	"offsets.topic.replication.factor":         "1",
-	"transaction.state.log.replication.factor": "1",
-	"transaction.state.log.min.isr":            "1",
-}
-
-// assumeDefaults adds the defaults that follow from other properties, and returns them as name=value, sorted.
-func assumeDefaults(static map[string]string) (assumed []string) {
-	if trim(static["zookeeper.connect"]) == embedded {
-		assumed = assume(static, withEmbedded)
-	}
-	if trim(static[remoteURLProperty]) != "" {
-		assumed = append(assumed, assume(static, withRemoteURL)...)
-	}
-	assumed = append(assumed, assume(static, shareStateDefaults(static))...)
-	slices.Sort(assumed)
-	return assumed
-}
 
 // assume copies the values that the map static lacks into it, and returns them as name=value.
 func assume(static, values map[string]string) (assumed []string) {
@@ -126,8 +112,8 @@ const hidden = "[hidden]"
 // newSettings builds the settings from the static properties, each of which checkEach has accepted. The two dynamic layers, for
 // the cluster and for this broker, begin empty, so l.effective, the merger of all layers, equals static. l.values is its parsed
 // form, and l.current is the Broker that is built from it.
-func newSettings(static map[string]string, java func() (JVM, error)) (*Settings, error) {
-	l := &layers{static: static, effective: static, cluster: map[string]string{}, broker: map[string]string{}}
+func newSettings(static map[string]string, lowered []string, java func() (JVM, error)) (*Settings, error) {
+	l := &layers{static: static, lowered: lowered, effective: static, cluster: map[string]string{}, broker: map[string]string{}}
 	var err error
 	if l.java, err = java(); err != nil {
 		return nil, err

@@ -29,6 +29,7 @@ type Settings struct {
 // layers has all layers and their result. It never changes once it is stored in Settings: a change stores a modified copy.
 type layers struct {
 	static           map[string]string // server.properties and overrides
+	lowered          []string          // the entries of static that are only defaults for a small cluster, as name=value
 	cluster          map[string]string // /config/brokers/<default>
 	broker           map[string]string // /config/brokers/<id>
 	java             JVM               // the options of Kafka's Java process, read from the environment at the start

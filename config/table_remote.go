@@ -1,5 +1,7 @@
 package config
 
+import "github.com/gracchus-mq/gracchus/config/internaltopic"
+
 // This file has the broker properties of tiered storage.
 //
 // Kafka leaves tiered storage to two Java plugins: a remote storage manager (rsm) stores the segments, and a remote log
@@ -184,7 +186,7 @@ var rsmWithoutEffect = []string{
 // Keys of Kafka's metadata manager. Their properties begin with the value of metadataPrefixProperty.
 const (
 	rlmmPartitions = "remote.log.metadata.topic.num.partitions"
-	rlmmReplicas   = "remote.log.metadata.topic.replication.factor"
+	rlmmReplicas   = internaltopic.RemoteMetadataReplicas
 	rlmmRetention  = "remote.log.metadata.topic.retention.ms"
 	rlmmWait       = "remote.log.metadata.consume.wait.ms"
 )

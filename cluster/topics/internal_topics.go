@@ -3,6 +3,9 @@ package topics
 import (
 	"maps"
 	"slices"
+	"strconv"
+
+	"github.com/gracchus-mq/gracchus/config/internaltopic"
 )
 
 // Internal says how an internal topic, such as __consumer_offsets, is created.
@@ -23,6 +26,7 @@ func (m *Manager) autoCreateRequest(name string) CreateRequest {
 		return req
 	}
 	if internal, ok := m.cfg.Internal(cfg, name); ok {
+		internal = m.fitToCluster(name, internal)
 		req.Partitions = internal.Partitions
 		req.ReplicationFactor = internal.ReplicationFactor
 		for _, setting := range slices.Sorted(maps.Keys(internal.Configs)) {
@@ -30,4 +34,25 @@ func (m *Manager) autoCreateRequest(name string) CreateRequest {
 		}
 	}
 	return req
+}
+
+// fitToCluster raises the replicas of an internal topic, and its min.insync.replicas, to what the running brokers allow. The
+// defaults of this broker may be those for a single one. A value that the operator has set stays.
+func (m *Manager) fitToCluster(name string, t Internal) Internal {
+	choices := internaltopic.Choices{}
+	for _, property := range m.settings.DescribeBroker() {
+		if !property.IsDefault {
+			choices.Add(property.Name, property.Value)
+		}
+	}
+	replicas, _ := choices.Replicas(name, len(liveBrokers(m.view.Snapshot())))
+	t.ReplicationFactor = max(t.ReplicationFactor, int16(replicas))
+	configured, err := strconv.Atoi(t.Configs[internaltopic.MinInSyncSetting])
+	if err != nil { // the topic inherits the setting
+		return t
+	}
+	minInSync, _ := choices.MinInSync(name, int(t.ReplicationFactor))
+	t.Configs = maps.Clone(t.Configs)
+	t.Configs[internaltopic.MinInSyncSetting] = strconv.Itoa(max(configured, minInSync))
+	return t
 }

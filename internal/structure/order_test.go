@@ -117,7 +117,7 @@ var layers = []string{
 	"security security/internal/javaregexp security/internal/pki security/jaas",
 
 	"config",
-	"config/copytopic config/groupconfig config/internal/imageenv config/internal/passwords config/mirrorconfig config/relayconfig config/remoteconfig",
+	"config/copytopic config/groupconfig config/internal/imageenv config/internal/passwords config/internaltopic config/mirrorconfig config/relayconfig config/remoteconfig",
 
 	"protocol/record",
 	"protocol",

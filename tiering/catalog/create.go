@@ -11,12 +11,11 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
+	"github.com/gracchus-mq/gracchus/config/internaltopic"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
-
-const defaultReplicas = 3
 
 // TopicCreator creates __remote_log_metadata, the topic that lists the remote segments. That happens when the first tiered
 // partition needs it. At the first start it would be too early, because most brokers of a new cluster are still missing.
@@ -67,7 +66,7 @@ func (c TopicCreator) request(view *cluster.Snapshot, tiered protocol.TopicParti
 	if p, ok := view.Partition(tiered); ok {
 		brokers = max(brokers, len(p.Replicas))
 	}
-	replicas := cmp.Or(c.Settings.Replicas, int16(min(brokers, defaultReplicas)))
+	replicas := cmp.Or(c.Settings.Replicas, int16(internaltopic.Replicas(brokers)))
 	return topics.CreateRequest{
 		Name: remoteconfig.MetadataTopicName, Partitions: c.Settings.Partitions, ReplicationFactor: replicas,
 		Configs: []topics.ConfigOp{

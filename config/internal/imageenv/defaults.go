@@ -1,7 +1,6 @@
 package imageenv
 
 import (
-	"maps"
 	"slices"
 	"strings"
 )
@@ -9,16 +8,8 @@ import (
 // Gracchus can replace a container image of Kafka, such as Apache's or Bitnami's, and takes that image's environment variables.
 // This file adds the defaults that the replaced image would have.
 
-// singleBroker has the values of Kafka's sample server.properties that differ from Kafka's defaults and
-// matter here.
-var singleBroker = map[string]string{
-	"offsets.topic.replication.factor":         "1",
-	"transaction.state.log.replication.factor": "1",
-	"transaction.state.log.min.isr":            "1",
-}
-
-// AddDefaults sets the listeners, the broker id and the replication of the internal topics, if the operator has not. dirs are the
-// log directories. kraft says that the settings were for KRaft, which has no generated ids.
+// AddDefaults sets the listeners and the broker id, if the operator has not. dirs are the log directories.
+// kraft says that the settings were for KRaft, which has no generated ids.
 func (c *Container) AddDefaults(dirs []string, kraft bool) {
 	// Without an external ZooKeeper, the broker runs its embedded one.
 	external := !slices.Contains([]string{"", "embedded"}, c.value("zookeeper.connect"))
@@ -48,19 +39,7 @@ func (c *Container) AddDefaults(dirs []string, kraft bool) {
 	default:
 		c.Properties["broker.id"] = "-1" // the id in the log directories, or a new one from ZooKeeper
 	}
-	// sampleDefaults says that the replaced image starts from Kafka's sample server.properties. With the embedded ZooKeeper, package
-	// config assumes the same values anyway.
-	if c.sampleDefaults && external {
-		var assumed []string
-		for _, property := range slices.Sorted(maps.Keys(singleBroker)) {
-			if !c.has(property) {
-				c.Properties[property] = singleBroker[property]
-				assumed = append(assumed, property+"="+singleBroker[property])
-			}
-		}
-		if len(assumed) > 0 {
-			c.Note("these properties have the defaults of the image that Gracchus replaces, which are for a single broker: %s",
-				strings.Join(assumed, " "))
-		}
-	}
 }
+
+// DefaultsToSingleBroker reports whether the replaced image gives the internal topics one replica by default.
+func (c *Container) DefaultsToSingleBroker() bool { return c.sampleDefaults }
