@@ -64,8 +64,9 @@ type partitionList struct {
 }
 
 type partitionSettings struct {
-	minISR int // 0 means unknown
-	tiered bool
+	minISR    int  // 0 means unknown
+	ownMinISR bool // the topic does not inherit minISR
+	tiered    bool
 }
 
 // each is the iterator that Partitions returns.
@@ -77,15 +78,16 @@ func (l *partitionList) each(yield func(diagnose.Partition) bool) {
 		settings := l.settings[*t.Topic]
 		for _, p := range sorted {
 			found := diagnose.Partition{
-				Topic:    *t.Topic,
-				ID:       p.Partition,
-				Leader:   p.Leader,
-				Replicas: p.Replicas,
-				ISR:      p.ISR,
-				Offline:  p.OfflineReplicas,
-				MinISR:   settings.minISR,
-				Tiered:   settings.tiered,
-				Adding:   l.adding[topicPartition{*t.Topic, p.Partition}],
+				Topic:     *t.Topic,
+				ID:        p.Partition,
+				Leader:    p.Leader,
+				Replicas:  p.Replicas,
+				ISR:       p.ISR,
+				Offline:   p.OfflineReplicas,
+				MinISR:    settings.minISR,
+				OwnMinISR: settings.ownMinISR,
+				Tiered:    settings.tiered,
+				Adding:    l.adding[topicPartition{*t.Topic, p.Partition}],
 			}
 			for _, id := range l.withoutTiering {
 				if settings.tiered && slices.Contains(p.Replicas, id) {
@@ -107,6 +109,9 @@ func (l *partitionList) readSettings(ctx context.Context, from kmsg.Requestor) e
 		names[i] = *t.Topic
 	}
 	l.settings = make(map[string]partitionSettings, len(names))
+	isOwnMinISR := func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+		return c.Name == property && c.Source == kmsg.ConfigSourceDynamicTopicConfig
+	}
 	var refusal error
 	wanted := []string{property, remoteconfig.TopicEnable}
 	err := configreport.Each(ctx, from.Request, kmsg.ConfigResourceTypeTopic, names, wanted, func(r kmsg.DescribeConfigsResponseResource) {
@@ -116,7 +121,11 @@ func (l *partitionList) readSettings(ctx context.Context, from kmsg.Requestor) e
 		}
 		values := valuesOf(r)
 		minISR, _ := strconv.Atoi(values[property])
-		l.settings[r.ResourceName] = partitionSettings{minISR, strings.EqualFold(values[remoteconfig.TopicEnable], "true")}
+		l.settings[r.ResourceName] = partitionSettings{
+			minISR:    minISR,
+			ownMinISR: slices.ContainsFunc(r.Configs, isOwnMinISR),
+			tiered:    strings.EqualFold(values[remoteconfig.TopicEnable], "true"),
+		}
 	})
 	if refusal != nil {
 		return refusal

@@ -32,43 +32,48 @@ type testBroker struct {
 func startAroundEmbedded(t *testing.T, host *simnet.Process, racks []string, properties ...string) map[int]testBroker {
 	zooKeeper, brokers := newAddress(), map[int]testBroker{}
 	for i, rack := range racks {
-		address, web := newAddress(), newAddress()
-		given := map[string]string{
-			"broker.id": fmt.Sprint(i + 1), "broker.rack": rack, "listeners": "PLAINTEXT://" + address, "metrics.listener": web, "log.dirs": "/data",
-			"zookeeper.connect": zooKeeper, "controlled.shutdown.enable": "false",
-		}
-		for _, p := range properties {
-			name, value, _ := strings.Cut(p, "=")
-			given[name] = value
-		}
-		if i == 0 {
-			given["zookeeper.connect"], given["gracchus.zookeeper.listen"] = "embedded", zooKeeper
-		}
-		if i <= 1 {
-			useServers(t, address)
-		}
-		settings, _, err := config.Parse(given)
-		if err != nil {
-			t.Fatal(err)
-		}
-		env := broker.HostEnv(slog.New(slog.DiscardHandler))
-		env.FS, env.ListenLocal, env.FileID = vfstest.NewMem(), nil, func(path string) (string, error) { return path, nil }
-		env.Listen = func(_ context.Context, at string) (net.Listener, error) { return host.Listen(at) }
-		env.Dial, env.Resolve = host.Dial, nil
-		env.OpenZooKeeperStore = func(string) (zkserver.Store, error) { return zkserver.NewMemStore(), nil }
-		b, err := broker.New(settings, env)
-		if err == nil {
-			err = b.Start(t.Context())
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		stop := sync.OnceFunc(func() { _ = b.Stop(context.Background()) }) // a stop without ZooKeeper need not be clean
-		t.Cleanup(stop)
-		brokers[i+1] = testBroker{address: address, url: "http://" + web, stop: stop}
+		brokers[i+1] = startAtEmbedded(t, host, zooKeeper, i+1, append([]string{"broker.rack=" + rack}, properties...)...)
 	}
 	awaitOutput(t, brokers[len(racks)].address, "cluster")
 	return brokers
+}
+
+// startAtEmbedded starts one broker of startAroundEmbedded. zooKeeper is the address at which broker 1 runs the ZooKeeper.
+func startAtEmbedded(t *testing.T, host *simnet.Process, zooKeeper string, id int, properties ...string) testBroker {
+	address, web := newAddress(), newAddress()
+	given := map[string]string{
+		"broker.id": fmt.Sprint(id), "listeners": "PLAINTEXT://" + address, "metrics.listener": web, "log.dirs": "/data",
+		"zookeeper.connect": zooKeeper, "controlled.shutdown.enable": "false",
+	}
+	for _, p := range properties {
+		name, value, _ := strings.Cut(p, "=")
+		given[name] = value
+	}
+	if id == 1 {
+		given["zookeeper.connect"], given["gracchus.zookeeper.listen"] = "embedded", zooKeeper
+	}
+	if id <= 2 {
+		useServers(t, address)
+	}
+	settings, _, err := config.Parse(given)
+	if err != nil {
+		t.Fatal(err)
+	}
+	env := broker.HostEnv(slog.New(slog.DiscardHandler))
+	env.FS, env.ListenLocal, env.FileID = vfstest.NewMem(), nil, func(path string) (string, error) { return path, nil }
+	env.Listen = func(_ context.Context, at string) (net.Listener, error) { return host.Listen(at) }
+	env.Dial, env.Resolve = host.Dial, nil
+	env.OpenZooKeeperStore = func(string) (zkserver.Store, error) { return zkserver.NewMemStore(), nil }
+	b, err := broker.New(settings, env)
+	if err == nil {
+		err = b.Start(t.Context())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	stop := sync.OnceFunc(func() { _ = b.Stop(context.Background()) }) // a stop without ZooKeeper need not be clean
+	t.Cleanup(stop)
+	return testBroker{address: address, url: "http://" + web, stop: stop}
 }
 
 func TestBrokerThatRunsZooKeeper(t *testing.T) {

@@ -58,6 +58,7 @@ func (e *examination) checkPartitions(ctx context.Context) (o outcome) {
 	if len(o.problems) == 0 {
 		o.say("All replicas of %s in %s are in sync.", text.Count(count, "partition"), text.Count(topics, "topic"))
 	}
+	o.add(diagnose.InternalTopics(len(running), partitions))
 	o.add(diagnose.QueueState(len(running), partitions)) // what missing replicas of __share_group_state mean for share groups
 	return o
 }

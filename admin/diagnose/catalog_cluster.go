@@ -63,6 +63,10 @@ var (
 			"Replicas that a move adds do not count.",
 		"Start the broker or repair the disk. Run `gracchus cluster decommission` for a broker that is lost. "+
 			"A broker that has just started needs time.")
+	CheckWeakInternalTopics = partitionChecks.add("weak-internal-topics", onlyWarning,
+		"An [internal topic](clusters.md#internal-topics) has fewer replicas than the running brokers allow, up to three. "+
+			"Or it has three, and `min.insync.replicas=1`. `__consumer_offsets` may inherit that value from the brokers.",
+		"Run `gracchus cluster replicate-internal-topics --execute`. It names the settings that keep a topic weak.")
 	CheckSetAsideRecords = partitionChecks.add("set-aside-records", onlyWarning,
 		"A replica had committed records that its leader lacked, for example after an unclean election. "+
 			"It has [set them aside](repair.md#records-that-are-set-aside), and consumers no longer get them.",

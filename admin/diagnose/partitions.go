@@ -26,6 +26,8 @@ type Partition struct {
 	Adding []int32
 	// MinISR is min.insync.replicas of the topic, 0 if unknown.
 	MinISR int
+	// OwnMinISR says that MinISR is set for the topic itself, and not inherited from the brokers.
+	OwnMinISR bool
 	// Wait is nil unless the partition waits for replicas: its leader may have lost records, and must first compare its log with
 	// theirs. The partition then serves nobody, even if it has a Leader.
 	Wait *replicastatus.Wait

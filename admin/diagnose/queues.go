@@ -226,7 +226,7 @@ func QueueState(brokers int, partitions iter.Seq[Partition]) []Problem {
 			p.What = subject + " replicas that are not in sync, so another failure can stop queues."
 		default:
 			p.What = subject + " only one replica, so queues stop when its broker stops."
-			p.Do = "Add replicas with gracchus topic alter " + shareStateTopic + " --replication-factor N."
+			p.Do = replicateInternalTopics
 		}
 		return p
 	})

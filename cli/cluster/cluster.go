@@ -47,7 +47,8 @@ which is the controller. The commands below it move partitions between brokers.
 			return cmdline.PrintResult(cmd, described, func() error { return described.print(cmd) })
 		})
 	}
-	cmd.AddCommand(balanceCommand(c), decommissionCommand(c), movesCommand(c), resumeCommand(c), cancelCommand(c))
+	cmd.AddCommand(balanceCommand(c), replicateInternalTopicsCommand(c), decommissionCommand(c))
+	cmd.AddCommand(movesCommand(c), resumeCommand(c), cancelCommand(c))
 	return cmd
 }
 
@@ -167,7 +168,11 @@ replicas of each partition over the racks, and evens out the leaders.
 	flags := AddPlanFlags(cmd)
 	cmd.Flags().Int32SliceVar(&excluded, "exclude", nil, "`ids` of brokers that neither get nor lose replicas, with commas")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return flags.run(cmd, c, moveJob{plan: func(cl plan.Cluster) (plan.Plan, error) { return plan.Balance(cl, excluded) }})
+		return flags.run(cmd, c, moveJob{
+			plan: func(cl plan.Cluster) (plan.Plan, error) { return plan.Balance(cl, excluded) },
+
+			remindsOfInternalTopics: true,
+		})
 	}
 	return cmd
 }

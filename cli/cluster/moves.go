@@ -110,6 +110,7 @@ any machine. --throttle changes the speed.`,
 				if err != nil {
 					return err
 				}
+				warnOfWeakInternalTopics(ctx, cmd.ErrOrStderr(), cl)
 				if !cmdline.WantsJSON(cmd) {
 					return nil // finishMoves has printed the text for people
 				}
@@ -151,7 +152,7 @@ On a terminal the command asks first.`,
 				if err := cl.BreakLocks(ctx); err != nil {
 					return err
 				}
-				stillThrottled, err := removeThrottle(ctx, cmd, cl)
+				stillThrottled, err := restoreSettings(ctx, cmd, cl)
 				if err != nil {
 					return err
 				}

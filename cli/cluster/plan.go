@@ -90,6 +90,8 @@ type moveJob struct {
 	prepare func(context.Context, moves.Cluster, *moves.State) error // checks or completes the state before the planning
 	plan    func(plan.Cluster) (plan.Plan, error)
 	check   func(*moves.State) error // checks the state after the moves
+
+	remindsOfInternalTopics bool // the command is a step of growing a cluster, but does not make the internal topics safer
 }
 
 // ExecutedPlan is the result of these commands with --json, also without --execute.
@@ -117,6 +119,7 @@ func (f *PlanFlags) run(cmd *cobra.Command, c *connect.Flags, job moveJob) error
 			if err := printPlan(cmd, p, rate); err != nil {
 				return err
 			}
+			printMinISRChanges(cmd, p.MinISR)
 		}
 		if len(p.NoRoom) > 0 { // the brokers whose disks are too full
 			fmt.Fprintf(cmd.ErrOrStderr(),
@@ -133,6 +136,11 @@ func (f *PlanFlags) run(cmd *cobra.Command, c *connect.Flags, job moveJob) error
 			}
 		} else if len(p.Moves) > 0 && !cmdline.WantsJSON(cmd) {
 			fmt.Fprintln(cmd.ErrOrStderr(), "Nothing has changed. Add --execute to move the replicas.")
+		} else if len(p.MinISR) > 0 && !cmdline.WantsJSON(cmd) {
+			fmt.Fprintln(cmd.ErrOrStderr(), "Nothing has changed. Add --execute to change the settings.")
+		}
+		if job.remindsOfInternalTopics {
+			warnOfWeakInternalTopics(ctx, cmd.ErrOrStderr(), cl)
 		}
 		if cmdline.WantsJSON(cmd) {
 			return output.JSON(cmd.OutOrStdout(), result)
@@ -179,11 +187,20 @@ func (f *PlanFlags) carryOut(ctx context.Context, cmd *cobra.Command, cl moves.C
 	erase()
 	if f.noWait && len(result.Moves) > 0 {
 		fmt.Fprintln(cmd.ErrOrStderr(), "The moves have begun. Run gracchus cluster resume to follow them and to remove the throttle.")
+		if len(result.MinISR) > 0 {
+			fmt.Fprintln(cmd.ErrOrStderr(), "Then run gracchus cluster replicate-internal-topics --execute to raise min.insync.replicas.")
+		}
 		return nil
 	}
 	result.ThrottledBrokers, err = finishMoves(ctx, cmd, cl, result.Moves, nil) // nil: there are no moves from an earlier run
 	if err != nil {
 		return err
+	}
+	for _, change := range result.MinISR {
+		if err := cl.RaiseMinISR(ctx, change); err != nil {
+			return fmt.Errorf("%w; when that is mended, run gracchus cluster replicate-internal-topics --execute", err)
+		}
+		fmt.Fprintf(cmd.ErrOrStderr(), "Topic %s has min.insync.replicas=%d.\n", change.Topic, change.To)
 	}
 	result.Finished = true
 	if job.check == nil {

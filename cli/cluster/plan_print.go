@@ -58,6 +58,12 @@ func printPlan(cmd *cobra.Command, p plan.Plan, rate int64) error {
 	return nil
 }
 
+func printMinISRChanges(cmd *cobra.Command, changes []plan.MinISRChange) {
+	for _, c := range changes {
+		fmt.Fprintf(cmd.ErrOrStderr(), "The plan raises min.insync.replicas of %s from %d to %d.\n", c.Topic, c.From, c.To)
+	}
+}
+
 func (f *PlanFlags) fewerRacksText(partitions []plan.ID) string {
 	why := "The rack of a broker that does not run is unknown, so the plan may lose a rack."
 	if f.ignoreRacks {

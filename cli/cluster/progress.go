@@ -36,7 +36,7 @@ func finishMoves(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, begu
 		}
 		return nil, err
 	}
-	stillThrottled, err := removeThrottle(ctx, cmd, cl)
+	stillThrottled, err := restoreSettings(ctx, cmd, cl)
 	if err != nil {
 		return nil, err
 	}
@@ -55,9 +55,12 @@ func finishMoves(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, begu
 	return stillThrottled, nil
 }
 
-// removeThrottle removes the throttle, unless somebody has begun other moves meanwhile. It returns the brokers that keep the
-// throttle because they do not run.
-func removeThrottle(ctx context.Context, cmd *cobra.Command, cl moves.Cluster) ([]int32, error) {
+// restoreSettings restores a lowered min.insync.replicas and removes the throttle, unless somebody has begun other moves meanwhile.
+// It returns the brokers that keep the throttle because they do not run.
+func restoreSettings(ctx context.Context, cmd *cobra.Command, cl moves.Cluster) ([]int32, error) {
+	if err := cl.RestoreMinISR(ctx); err != nil {
+		return nil, fmt.Errorf("no move runs, but a throttle or a lowered min.insync.replicas may be left: run gracchus cluster resume: %w", err)
+	}
 	stillThrottled, otherMovesRun, err := cl.UnthrottleIfIdle(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("no move runs, but a throttle may be left, which gracchus cluster resume removes: %w", err)

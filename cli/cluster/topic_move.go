@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -13,7 +14,9 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/moves"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // MoveTopicCommand returns the command "topic move".
@@ -67,17 +70,45 @@ func AlterReplicationFactor(cmd *cobra.Command, c *connect.Flags, flags *PlanFla
 		return exit.Usagef("--replication-factor %d is not accepted: a partition has at least one replica", factor)
 	}
 	var allPartitions []int32 // an empty list stands for all partitions
+	var raises []plan.MinISRChange
 	return flags.run(cmd, c, moveJob{
 		prepare: func(ctx context.Context, cl moves.Cluster, s *moves.State) error {
 			if err := checkMovable(s, topics, allPartitions); err != nil {
 				return err
 			}
-			return cl.ReadMinISR(ctx, s, topics) // the plan refuses to lower the factor below min.insync.replicas
+			// The plan refuses to lower the factor below min.insync.replicas.
+			if err := cl.ReadMinISR(ctx, s, topics); err != nil {
+				return err
+			}
+			output.WarnAll(cmd.ErrOrStderr(), minISRWarnings(s, factor))
+			var err error
+			raises, err = planMinISROfGrowingTopics(ctx, cmd.ErrOrStderr(), cl, s, topics, factor)
+			return err
 		},
 		plan: func(cl plan.Cluster) (plan.Plan, error) {
-			return plan.SetReplicationFactor(cl, choosePartitions(topics, allPartitions), factor)
+			p, err := plan.SetReplicationFactor(cl, choosePartitions(topics, allPartitions), factor)
+			p.MinISR = raises
+			return p, err
 		},
 	})
+}
+
+// minISRWarnings says which topics may refuse writes because of a new replication factor. It looks at the partitions whose MinISR
+// has been read.
+func minISRWarnings(s *moves.State, factor int) (warnings []string) {
+	for _, p := range s.Partitions {
+		replicas := len(p.Replicas)
+		isKeptWritable := protocol.IsOwnTopic(p.Topic) // see moves.Cluster.RestoreMinISR
+		switch {
+		case factor < replicas && factor == p.MinISR && factor > 1:
+			warnings = append(warnings, fmt.Sprintf("topic %s has min.insync.replicas=%d, so with %[2]d replicas it refuses writes with acks=all "+
+				"while one of its brokers is down. To avoid that, lower the setting with gracchus config alter topic", p.Topic, p.MinISR))
+		case factor > replicas && p.MinISR > replicas && !isKeptWritable:
+			warnings = append(warnings, fmt.Sprintf("topic %s has min.insync.replicas=%d, so it refuses writes with acks=all "+
+				"until new replicas have caught up. To avoid that, lower the setting for the time of the move", p.Topic, p.MinISR))
+		}
+	}
+	return lists.Distinct(warnings)
 }
 
 // choosePartitions returns a filter that accepts the given partitions of each topic, or all of them if partitions is empty.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/config/internaltopic"
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
@@ -82,10 +83,9 @@ type edits map[string]string
 // maxAltered is how many topics one request changes. Brokers write them to ZooKeeper one by one.
 const maxAltered = 200
 
-// alter changes the settings of topics or brokers, which this package does to throttle the moves of replicas. It skips topics
-// that do not exist.
+// alter changes the settings of topics or brokers. It skips topics that do not exist.
 func (c Cluster) alter(ctx context.Context, kind kmsg.ConfigResourceType, changes map[string]edits) error {
-	for some := range progress.Chunks(ctx, "changing throttles", slices.Sorted(maps.Keys(changes)), maxAltered) {
+	for some := range progress.Chunks(ctx, "changing settings", slices.Sorted(maps.Keys(changes)), maxAltered) {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		for _, resource := range some {
 			r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: resource}
@@ -112,7 +112,7 @@ func (c Cluster) alter(ctx context.Context, kind kmsg.ConfigResourceType, change
 		}
 		for _, r := range resp.Resources {
 			if err := errorOf(r.ErrorCode, r.ErrorMessage); err != nil && r.ErrorCode != kerr.UnknownTopicOrPartition.Code {
-				return fmt.Errorf("cannot change the throttle of %s, which needs ALTER_CONFIGS: %w", resourceName(kind, r.ResourceName), err)
+				return fmt.Errorf("cannot change the configuration of %s, which needs ALTER_CONFIGS: %w", resourceName(kind, r.ResourceName), err)
 			}
 		}
 	}
@@ -129,16 +129,22 @@ func resourceName(kind kmsg.ConfigResourceType, name string) string {
 	return "broker " + name
 }
 
-// ReadMinISR reads min.insync.replicas of the topics, and sets the field MinISR of their partitions in s. The partitions of other
-// topics get 0. After an error, all partitions get 0.
-func (c Cluster) ReadMinISR(ctx context.Context, s *State, topics []string) error {
-	const name = "min.insync.replicas"
-	found, err := c.describe(ctx, c.Client, topicConfig, topics, name)
-	for i := range s.Partitions {
-		p := &s.Partitions[i]
-		p.MinISR, _ = strconv.Atoi(text.OrEmpty(found[p.Topic][name].Value))
+// InternalTopicChoices returns what the operator has set for the internal topics, in the properties of the running brokers.
+func (c Cluster) InternalTopicChoices(ctx context.Context, s *State) (internaltopic.Choices, error) {
+	choices := internaltopic.Choices{}
+	for _, id := range s.ids() {
+		name := strconv.Itoa(int(id))
+		found, err := c.describe(ctx, c.broker(id), brokerConfig, []string{name})
+		if err != nil {
+			return nil, err
+		}
+		for _, property := range found[name] {
+			if property.Source != kmsg.ConfigSourceDefaultConfig {
+				choices.Add(property.Name, text.OrEmpty(property.Value))
+			}
+		}
 	}
-	return err
+	return choices, nil
 }
 
 // RunsZooKeeper reports whether a broker runs the embedded ZooKeeper, which is then the cluster's only one.

@@ -94,6 +94,9 @@ func (c Cluster) throttleAndAssign(ctx context.Context, moves []plan.Move, rate 
 			return fmt.Errorf("%w; no move has begun", err)
 		}
 	}
+	if err := c.lowerMinISR(ctx, copies); err != nil {
+		return c.undoStart(ctx, nil, rate, err)
+	}
 	for _, some := range [][]plan.Move{copies, others} {
 		if err := c.assign(ctx, some); err != nil {
 			return c.undoStart(ctx, slices.Concat(copies, others), rate, err)
@@ -102,11 +105,14 @@ func (c Cluster) throttleAndAssign(ctx context.Context, moves []plan.Move, rate 
 	return nil
 }
 
-// undoStart cancels the moves and removes the throttle. It returns startErr, with a text that says what is left in the cluster.
+// undoStart cancels the moves and restores the settings. It returns startErr, with a text that says what is left in the cluster.
 func (c Cluster) undoStart(ctx context.Context, moves []plan.Move, rate int64, startErr error) error {
 	undoErr := c.sendCancellations(ctx, moves)
 	if undoErr == nil && rate > 0 {
 		_, undoErr = c.Unthrottle(ctx)
+	}
+	if undoErr == nil {
+		undoErr = c.restoreMinISR(ctx)
 	}
 	switch {
 	case undoErr == nil:

@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
 // This file reads and writes the settings of replication throttles, and the notes. A note saves a value that the operator had set
@@ -77,33 +78,33 @@ func (c Cluster) readNotes(ctx context.Context, from kmsg.Requestor) (all notes,
 }
 
 func (c Cluster) writeNotes(ctx context.Context, added notes) error {
-	return c.setNoteProperties(ctx, added, "true") // any text would do, because a note's content is in the property's name
+	return c.setSharedProperties(ctx, lists.Map(added, note.name), "true") // any text would do: a note's content is in its name
 }
 
 func (c Cluster) deleteNotes(ctx context.Context, obsolete notes) error {
-	return c.setNoteProperties(ctx, obsolete, "")
+	return c.setSharedProperties(ctx, lists.Map(obsolete, note.name), "")
 }
 
-// setNoteProperties gives the properties of notes a value, or deletes them if value is "". It waits until all brokers show that.
-func (c Cluster) setNoteProperties(ctx context.Context, changed notes, value string) error {
-	if len(changed) == 0 {
+// setSharedProperties gives properties of all brokers a value, or deletes them if value is "". It waits until all brokers show that.
+func (c Cluster) setSharedProperties(ctx context.Context, names []string, value string) error {
+	if len(names) == 0 {
 		return nil
 	}
 	change := edits{}
-	for _, n := range changed {
-		change[n.name()] = value
+	for _, name := range names {
+		change[name] = value
 	}
 	if err := c.alter(ctx, brokerConfig, map[string]edits{allBrokers: change}); err != nil {
 		return err
 	}
 	return c.awaitBrokers(ctx, func(id int32) error {
-		storedNotes, err := c.readNotes(ctx, c.broker(id))
+		found, err := c.describe(ctx, c.broker(id), brokerConfig, []string{allBrokers})
 		if err != nil {
 			return err
 		}
 		shouldExist := value != ""
-		for _, n := range changed {
-			if slices.Contains(storedNotes, n) != shouldExist {
+		for _, name := range names {
+			if _, exists := found[allBrokers][name]; exists != shouldExist {
 				return errNotApplied
 			}
 		}

@@ -49,6 +49,18 @@ func (a *assignment) drain(isLeaving func(*node) bool, better preference) error 
 	return nil
 }
 
+// fill adds replicas to a partition until it has factor of them.
+func (a *assignment) fill(p *partition, factor int) error {
+	for len(p.assigned) < factor {
+		n, err := a.chooseAdditional(p, factor, fewerReplicas)
+		if err != nil {
+			return err
+		}
+		a.addReplica(p, n)
+	}
+	return nil
+}
+
 // chooseAdditional is choose for a replica that replaces none of p.assigned.
 func (a *assignment) chooseAdditional(p *partition, factor int, better preference) (*node, error) {
 	return a.choose(p, nil, factor, better)

@@ -82,6 +82,15 @@ type Plan struct {
 	// FewerRacks has the partitions that might end up in fewer racks than before, with several replicas in one rack.
 	// That can happen with IgnoreRacks. It can also happen if a broker does not run, because its rack is then unknown.
 	FewerRacks []ID `json:"fewerRacks,omitempty"`
+	// MinISR has the changes that follow when the moves have ended. This package leaves it empty.
+	MinISR []MinISRChange `json:"minInSyncReplicas,omitempty"`
+}
+
+// MinISRChange raises min.insync.replicas of a topic.
+type MinISRChange struct {
+	Topic string `json:"topic"`
+	From  int    `json:"from"`
+	To    int    `json:"to"`
 }
 
 // UnknownBroker is the error for an id that neither runs nor has replicas.
@@ -89,7 +98,7 @@ type UnknownBroker int32
 
 func (id UnknownBroker) Error() string { return fmt.Sprintf("there is no broker %d", int32(id)) }
 
-// The four exported functions below work alike:
+// The exported functions below work alike:
 //
 //  1. newAssignment makes a working copy of the cluster, with all brokers and the chosen partitions. It also checks that the
 //     given broker ids exist. In the copy, a "node" is a broker, and p.assigned has a partition's replicas.
@@ -199,15 +208,26 @@ func SetReplicationFactor(c Cluster, chosen func(ID) bool, factor int) (Plan, er
 		for len(p.assigned) > factor {
 			a.removeReplica(p, p.replicaToRemove())
 		}
-		for len(p.assigned) < factor {
-			n, err := a.chooseAdditional(p, factor, fewerReplicas)
-			if err != nil {
-				return Plan{}, err
-			}
-			a.addReplica(p, n)
+		if err := a.fill(p, factor); err != nil {
+			return Plan{}, err
 		}
 	}
 	a.balanceLeaders((*partition).hasNewLeader)
+	return a.plan(withoutElections)
+}
+
+// AddReplicas gives each partition of some topics at least a number of replicas, which factors has by topic. It removes none.
+func AddReplicas(c Cluster, factors map[string]int) (Plan, error) {
+	a, err := newAssignment(c, nil, func(id ID) bool { return factors[id.Topic] > 0 })
+	if err != nil {
+		return Plan{}, err
+	}
+	a.setTargets(func(int32) bool { return true })
+	for _, p := range a.partitions {
+		if err := a.fill(p, factors[p.Topic]); err != nil {
+			return Plan{}, err
+		}
+	}
 	return a.plan(withoutElections)
 }
 
