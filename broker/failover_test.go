@@ -123,6 +123,11 @@ func failoverCluster(t *testing.T, n int) (*simulator.Cluster, []*simulator.Node
 		logger = slog.New(slog.NewTextHandler(t.Output(), nil))
 	}
 	s := simulator.New(t, simulator.Config{Brokers: n, Seed: 1, Logger: logger})
+	return s, startMembers(s)
+}
+
+// startMembers starts the brokers of a cluster, and creates one topic. It returns them with the controller first.
+func startMembers(s *simulator.Cluster) []*simulator.Node {
 	s.StartNodes()
 	s.AwaitSettled()
 	brokers := slices.Clone(s.Nodes)
@@ -130,13 +135,13 @@ func failoverCluster(t *testing.T, n int) (*simulator.Cluster, []*simulator.Node
 	brokers[0], brokers[i] = brokers[i], brokers[0]
 	creator := s.NewWire()
 	defer creator.Close()
-	if err := simulator.CreateSpreadTopic(creator, simulator.MainTopic, int32(n), map[string]string{"min.insync.replicas": "2"}); err != nil {
-		t.Error(err)
+	if err := simulator.CreateSpreadTopic(creator, simulator.MainTopic, int32(len(brokers)), map[string]string{"min.insync.replicas": "2"}); err != nil {
+		s.T.Error(err)
 	}
 	s.Watched = simulator.MainPartitions()
 	s.AwaitSettled()
 	s.Within(time.Second, "all are members", func() bool { return allAreMembers(s) })
-	return s, brokers
+	return brokers
 }
 
 func allAreMembers(s *simulator.Cluster) bool {

@@ -38,6 +38,8 @@ type Client struct {
 	timeoutTimer *time.Timer // runs while the client is disconnected, and sends the event TimedOut
 	stopping     bool
 	connectErr   error                   // why there is no connection
+	attemptBegan time.Time               // when the current attempt to connect began; zero if there is none
+	allRefuse    bool                    // all addresses have refused the latest attempts
 	failStart    context.CancelCauseFunc // lets run end a waiting Start if ZooKeeper refuses the client; nil after Start
 
 	cancel  context.CancelFunc // ends run

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/security/sasl"
@@ -64,6 +65,9 @@ type Config struct {
 // dial connects to an address of a server.
 func (c *Config) dial(ctx context.Context, to target) (net.Conn, error) {
 	conn, err := c.Dial(ctx, to.address)
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		return nil, refusedError{err}
+	}
 	if err != nil {
 		return conn, err
 	}

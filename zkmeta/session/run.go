@@ -15,8 +15,11 @@ func (c *Client) run(ctx context.Context) {
 	servers := newServerList(c.cfg)
 	defer c.disconnected(ErrStopped)
 	for ctx.Err() == nil {
+		c.beginAttempt()
 		server, timeout := servers.next(ctx, c.SessionTimeout())
 		cn, err := c.connect(ctx, server, timeout)
+		servers.recordResult(err)
+		c.endAttempt(servers.allRefuse())
 		switch {
 		case err == nil:
 			reason := c.runConnection(ctx, cn, server)

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -34,6 +35,7 @@ type serverList struct {
 	resolved  map[string][]string // last known addresses of each server
 	remaining []target            // addresses of the current server that are not tried yet
 	last      target              // the address returned last
+	refusing  map[string]bool     // the addresses that have refused a connection since the last attempt with another result
 }
 
 // target is a server's address.
@@ -50,7 +52,7 @@ func (t target) String() string {
 }
 
 func newServerList(cfg Config) *serverList {
-	l := &serverList{servers: slices.Clone(cfg.Servers), resolve: cfg.Resolve, resolved: map[string][]string{}}
+	l := &serverList{servers: slices.Clone(cfg.Servers), resolve: cfg.Resolve, resolved: map[string][]string{}, refusing: map[string]bool{}}
 	rand.Shuffle(len(l.servers), func(i, j int) { l.servers[i], l.servers[j] = l.servers[j], l.servers[i] })
 	return l
 }
@@ -82,17 +84,43 @@ func (l *serverList) lookUp(ctx context.Context, server string, timeout time.Dur
 			l.resolved[server] = addresses
 		}
 	}
-	addresses := l.resolved[server]
-	if len(addresses) == 0 {
-		addresses = []string{server} // the dialer reports what is wrong with the name
-	}
-	for _, address := range addresses {
+	for _, address := range l.addressesOf(server) {
 		l.remaining = append(l.remaining, target{server, address})
 	}
 	// The address that was used last has just failed, so move it to the end.
 	if i := slices.Index(l.remaining, l.last); i >= 0 {
 		l.remaining = append(slices.Delete(l.remaining, i, i+1), l.last)
 	}
+}
+
+// addressesOf returns the last known addresses of a server. Without any, it returns the name, and the dialer reports what is wrong
+// with that.
+func (l *serverList) addressesOf(server string) []string {
+	if addresses := l.resolved[server]; len(addresses) > 0 {
+		return addresses
+	}
+	return []string{server}
+}
+
+// recordResult records how the attempt at the last address has ended.
+func (l *serverList) recordResult(err error) {
+	if _, refused := errors.AsType[refusedError](err); refused {
+		l.refusing[l.last.address] = true
+	} else {
+		clear(l.refusing)
+	}
+}
+
+// allRefuse reports whether the latest attempts were all refused, and have covered each address of each server.
+func (l *serverList) allRefuse() bool {
+	for _, server := range l.servers {
+		for _, address := range l.addressesOf(server) {
+			if !l.refusing[address] {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // succeeded is called after a server has responded. It resets the pauses, and drops the remaining addresses, which could be
@@ -122,7 +150,7 @@ func (l *serverList) pause(ctx context.Context) {
 func (l *serverList) attemptTimeout(session time.Duration) time.Duration {
 	addresses := 0
 	for _, server := range l.servers {
-		addresses += max(len(l.resolved[server]), 1)
+		addresses += len(l.addressesOf(server))
 	}
 	const shortest = 100 * time.Millisecond
 	return max(session/2/time.Duration(addresses), shortest)

@@ -2,20 +2,44 @@ package session
 
 import (
 	"errors"
-	"syscall"
 	"time"
 )
 
 // errSilent is the reason why ChangeServer ends a connection.
 var errSilent = errors.New("the server does not respond to an urgent request")
 
+// refusedError means that the address of a ZooKeeper server has refused a connection. ECONNREFUSED alone does not show that, because
+// an attempt may also connect to Kerberos's KDC.
+type refusedError struct{ error }
+
+func (e refusedError) Unwrap() error { return e.error }
+
 // SilentFor reports whether ZooKeeper has answered no request that was sent within the last d. An idle client sends few requests, so
-// the result means something only while a request waits. A refused connection counts as an answer: the network works, and the server
-// is down.
+// the result means something only while a request waits.
+//
+// Refused connections count as an answer only if they come from all addresses, because other clients may still reach any other server.
+// They no longer count once the next attempt has waited for d: the network may have failed, and the servers may have started since.
 func (c *Client) SilentFor(d time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return time.Since(c.lastContact) >= d && !errors.Is(c.connectErr, syscall.ECONNREFUSED)
+	attemptHangs := !c.attemptBegan.IsZero() && time.Since(c.attemptBegan) >= d
+	isDown := c.allRefuse && !attemptHangs
+	return time.Since(c.lastContact) >= d && !isDown
+}
+
+// beginAttempt records that the client begins to look up a server and to connect to it.
+func (c *Client) beginAttempt() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.attemptBegan = time.Now()
+}
+
+// endAttempt records the end of that attempt, and whether all addresses refuse connections now.
+func (c *Client) endAttempt(allRefuse bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.attemptBegan = time.Time{}
+	c.allRefuse = allRefuse
 }
 
 // ChangeServer ends the connection. The session and its operations continue on the next server. It is for a caller that cannot wait

@@ -44,8 +44,7 @@ func (m *Machine) advance(now Time) {
 			m.isMember = m.On() || m.hasMemberNode()
 		}
 		if m.isIsolated() {
-			m.state = Isolated
-			m.abstainUntil = now + abstainTimeouts*m.Timeout()
+			m.isolate(now)
 		} else {
 			m.state = Serving
 		}
@@ -72,7 +71,7 @@ func (m *Machine) isIsolated() bool {
 		return false
 	}
 	// If ZooKeeper responds, it would tell this broker of its replacement. So would a peer that responds and is connected to ZooKeeper.
-	if !m.zkState.Silent || m.peers.countProbed((*peer).hasZooKeeper) > 0 {
+	if !m.lacksNewsFromZooKeeper() || m.peers.countProbed((*peer).hasZooKeeper) > 0 {
 		return false
 	}
 	silent := m.peers.countSilent()
@@ -80,10 +79,27 @@ func (m *Machine) isIsolated() bool {
 		return true // the silent members are enough to vote this broker out
 	}
 	// Exactly half of the members, such as two of four, cannot vote this broker out. But its registration also ends when its ZooKeeper
-	// session expires, and the silent half can then take over its partitions without a vote.
-	members := m.peers.brokerCount()
-	halfIsSilent := 2*silent >= members
-	return halfIsSilent && m.zkState.Expiring // Expiring: the session has expired, or is about to
+	// session expires, and the silent half can then take over its partitions without a vote. A member that refuses connections is on
+	// neither side.
+	running := m.peers.brokerCount() - m.peers.countProbed(func(p *peer) bool { return p.failure == Refused })
+	halfIsSilent := 2*silent >= running
+	mayBeReplaced := m.zkState.Expiring || m.state == Isolated // Expiring: the session has expired, or is about to
+	return halfIsSilent && mayBeReplaced
+}
+
+// lacksNewsFromZooKeeper reports whether ZooKeeper may have a replacement of this broker that the broker has not read. After an isolation,
+// only a read rules that out. ZooKeeper may have gone down after the replacement, and a new connection alone says nothing either.
+func (m *Machine) lacksNewsFromZooKeeper() bool {
+	return m.zkState.Silent || (m.state == Isolated && m.lease.lastReadAt < m.isolatedAt)
+}
+
+// isolate makes the broker Isolated, or keeps it so.
+func (m *Machine) isolate(now Time) {
+	if m.state != Isolated {
+		m.isolatedAt = now
+	}
+	m.state = Isolated
+	m.abstainUntil = now + abstainTimeouts*m.Timeout()
 }
 
 // fence makes a member Fenced, because its registration has ended.

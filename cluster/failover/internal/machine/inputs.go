@@ -29,7 +29,7 @@ type Tick struct {
 // ZooKeeperState is the state of the connection to ZooKeeper.
 type ZooKeeperState struct {
 	Disconnected bool
-	Silent       bool // nothing has come from ZooKeeper for as long as the timeout, not even the refusal of a connection
+	Silent       bool // nothing has come from ZooKeeper for as long as the timeout, not even refusals from all its servers
 	Expiring     bool // the session may expire within the timeout, or has expired
 }
 

@@ -37,7 +37,7 @@ func (m *Machine) ConfirmedUntil() Time {
 		return Forever
 	}
 	othersHaveZooKeeper := m.peers.countProbed((*peer).hasZooKeeper) > 0 // a peer responds, and is connected to ZooKeeper
-	zooKeeperRefuses := m.zkState.Disconnected && !m.zkState.Silent      // it refuses connections, as opposed to being silent
+	zooKeeperRefuses := m.zkState.Disconnected && !m.zkState.Silent      // all its servers refuse connections, and none is silent
 	switch {
 	case m.zkState.Expiring && othersHaveZooKeeper:
 		return never // its ZooKeeper session is about to expire, and the others will then replace it

@@ -34,6 +34,7 @@ type Machine struct {
 	lease    lease          // until when this broker can assume that no other broker has taken over its partitions
 
 	lastTick     Time
+	isolatedAt   Time // when the state last became Isolated
 	abstainUntil Time // after it was cut off from the cluster, the broker does not vote until this time
 
 	membership *zkmeta.Membership // the registrations, members and votes, as last read from ZooKeeper

@@ -105,9 +105,9 @@ func (m *Machine) Respond(now Time, from zkmeta.MemberID) (r Response) {
 	m.rejoin.sinceProbed = 0 // if this grows long, the other brokers cannot reach this one
 	if m.hasZooKeeper() {
 		r |= HasZooKeeper
-		if m.membership.HasEnded(from) {
-			r |= Replaced
-		}
+	}
+	if m.membership.HasEnded(from) { // an ended registration never returns, so an old read proves this too
+		r |= Replaced
 	}
 	if p := m.peers.find(from); p != nil && m.peers.suspects(now, p) {
 		r |= Suspected

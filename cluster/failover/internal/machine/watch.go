@@ -21,8 +21,8 @@ func (m *Machine) choosePeersToProbe(now Time, stalled []int32) {
 	mayActOnVote := slices.ContainsFunc(m.ballot.votes, func(v standingVote) bool {
 		return m.isController() || m.peers.isNeighbour(v.Suspect)
 	})
-	mayBeIsolated := m.zkState.Silent    // ZooKeeper does not respond; if most peers do not either, this broker must stop serving
-	waitsToRegister := m.state == Fenced // it has lost its registration, and must first reach the controller or a majority
+	mayBeIsolated := m.lacksNewsFromZooKeeper() // if most peers do not respond either, this broker must not serve
+	waitsToRegister := m.state == Fenced        // it has lost its registration, and must first reach the controller or a majority
 	probeAll := mayActOnVote || mayBeIsolated || waitsToRegister
 	m.peers.recordOtherEvidence(stalled, m.ballot.hasVotesAgainst)
 	m.peers.chooseWatched(now)
