@@ -2,6 +2,7 @@ package listener
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -33,6 +34,7 @@ type brokerHosts struct {
 // knownHosts is an immutable snapshot of the addresses of the other brokers.
 type knownHosts struct {
 	addresses map[netip.Addr]bool
+	byHost    map[string][]netip.Addr // the same addresses, by the registered host
 	read      time.Time
 }
 
@@ -101,17 +103,19 @@ func (h *brokerHosts) refresh(ctx context.Context) error {
 	live, err := h.registered(ctx)
 	if err != nil {
 		// Keep the old addresses, but with the new time, so that failed reads are limited by refreshEvery too.
-		h.known.Store(&knownHosts{addresses: h.latest().addresses, read: time.Now()})
+		kept := *h.latest()
+		kept.read = time.Now()
+		h.known.Store(&kept)
 		return fmt.Errorf("the other brokers are not known: %w", err)
 	}
-	addresses, seen := map[netip.Addr]bool{}, map[string]bool{}
+	addresses, byHost := map[netip.Addr]bool{}, map[string][]netip.Addr{}
 	for _, broker := range live {
 		for _, e := range broker.Endpoints {
-			if broker.ID == h.self || seen[e.Host] {
+			if _, seen := byHost[e.Host]; seen || broker.ID == h.self {
 				continue
 			}
-			seen[e.Host] = true
-			found, findErr := hostenv.AddressesOf(ctx, e.Host, h.find)
+			found, findErr := h.lookUp(ctx, e.Host)
+			byHost[e.Host] = found
 			if findErr != nil {
 				err = fmt.Errorf("broker %d: %q has no address: %w", broker.ID, e.Host, findErr)
 			}
@@ -120,6 +124,17 @@ func (h *brokerHosts) refresh(ctx context.Context) error {
 			}
 		}
 	}
-	h.known.Store(&knownHosts{addresses: addresses, read: time.Now()})
+	h.known.Store(&knownHosts{addresses: addresses, byHost: byHost, read: time.Now()})
 	return err
+}
+
+// lookUp returns the addresses of a host. If the name server fails, it returns the last known ones with the error.
+func (h *brokerHosts) lookUp(ctx context.Context, host string) ([]netip.Addr, error) {
+	found, err := hostenv.AddressesOf(ctx, host, h.find)
+	dnsErr, isDNSError := errors.AsType[*net.DNSError](err)
+	isGone := isDNSError && dnsErr.IsNotFound
+	if err != nil && !isGone {
+		return h.latest().byHost[host], err
+	}
+	return found, err
 }

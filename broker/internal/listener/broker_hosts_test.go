@@ -3,6 +3,7 @@ package listener
 import (
 	"context"
 	"errors"
+	"net"
 	"net/netip"
 	"testing"
 	"testing/synctest"
@@ -83,6 +84,30 @@ func TestKnownBrokersDoNotWait(t *testing.T) {
 		close(gate)
 		if <-stranger {
 			t.Error("an address without a broker is taken for one")
+		}
+	})
+}
+
+// A name server that fails does not show that a broker has left its address. One that does not know the name does.
+func TestFailedLookupKeepsAddresses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var failure error
+		live := []zkmeta.LiveBroker{{BrokerRegistration: zkmeta.BrokerRegistration{ID: 2, Endpoints: []zkmeta.Endpoint{{Host: "two"}}}}}
+		h := &brokerHosts{self: 1,
+			registered: func(context.Context) ([]zkmeta.LiveBroker, error) { return live, nil },
+			find: func(context.Context, string, string) ([]netip.Addr, error) {
+				return []netip.Addr{netip.MustParseAddr("10.0.0.2")}, failure
+			}}
+		for _, c := range []struct {
+			failure error
+			want    bool
+		}{{nil, true}, {&net.DNSError{IsTimeout: true}, true}, {&net.DNSError{IsTemporary: true}, true}, {&net.DNSError{IsNotFound: true}, false}} {
+			failure = c.failure
+			time.Sleep(refreshEvery)
+			h.has(t.Context(), "10.0.0.9") // a stranger causes a refresh
+			if got, _ := h.has(t.Context(), "10.0.0.2"); got != c.want {
+				t.Errorf("after the error %#v, the address is known: %t", c.failure, got)
+			}
 		}
 	})
 }
