@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,6 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/security/authn"
 )
 
 // startWithLimit starts a broker on a real socket.
@@ -90,4 +92,40 @@ func TestBrokerPassesMaxConnections(t *testing.T) {
 	expectResponse(ask("2"))
 	served.Close()
 	expectResponse(waiting)
+}
+
+// Brokers also send requests of the kinds that clients send. They need no place for them, but an application with a similar client id does.
+func TestClientRequestsOfBrokersPassMaxConnections(t *testing.T) {
+	for _, c := range []struct {
+		clientID, software string
+		passes             bool
+	}{
+		{"2", protocol.BrokerSoftwareName, true},
+		{protocol.RelayClientID, protocol.BrokerSoftwareName, true},
+		{"2", "kgo", false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := simulator.NewHost()
+			defer simulator.Stop(t, h.Start(t, map[string]string{"max.connections": "1"}))
+			connect := func(clientID, software string) authn.RoundTrip {
+				conn, err := h.Dial(t.Context(), simulator.HostAddress)
+				if err != nil {
+					t.Fatal(err)
+				}
+				t.Cleanup(func() { conn.Close() })
+				conn.SetDeadline(time.Now().Add(time.Minute))
+				send := authn.RoundTripOn(conn, clientID)
+				versions := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: software, ClientSoftwareVersion: protocol.BrokerSoftwareVersion}
+				if _, err := send(versions); err != nil {
+					t.Fatalf("ApiVersions of %s: %v", clientID, err)
+				}
+				return send
+			}
+			connect("app", "kgo")
+			_, err := connect(c.clientID, c.software)(&kmsg.ProduceRequest{Version: simulator.ProduceVersion, Acks: 1})
+			if (err == nil) != c.passes {
+				t.Errorf("Produce of %s with the software %s: error %v", c.clientID, c.software, err)
+			}
+		})
+	}
 }

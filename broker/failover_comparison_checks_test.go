@@ -151,6 +151,8 @@ func (p faultPlan) healingLimit() (limit time.Duration, heals bool) {
 		case faultLink, faultOneWay, faultFlapping, faultJitter:
 			ends = append(ends, f.others...)
 		case faultPeers, faultSteps:
+		case faultCrowd:
+			continue
 		default:
 			return 0, false
 		}

@@ -37,9 +37,10 @@ const (
 	faultReassignment  faultKind = "each partition moves on by one broker"
 	faultElection      faultKind = "each partition elects its second replica"
 	faultNewController faultKind = "/controller is deleted"
+	faultCrowd         faultKind = "clients come to fill the connection limit of each broker's TLS listener, and stay"
 )
 
-var faultsWithoutVictim = []faultKind{faultZooKeeperDown, faultReassignment, faultElection, faultNewController}
+var faultsWithoutVictim = []faultKind{faultZooKeeperDown, faultReassignment, faultElection, faultNewController, faultCrowd}
 
 var faultKinds = append([]faultKind{
 	faultKill, faultPowerLoss, faultPause, faultPauses, faultLink, faultOneWay, faultBlock, faultFlapping, faultJitter, faultPeers, faultSteps,
@@ -78,10 +79,13 @@ func (f planFault) String() string {
 	return text
 }
 
-// events counts each repetition and each step.
+// events counts each repetition and each step. A crowd is no event, because it must cost the brokers no time.
 func (f planFault) events() int {
-	if f.kind == faultSteps {
+	switch f.kind {
+	case faultSteps:
 		return 2
+	case faultCrowd:
+		return 0
 	}
 	return len(f.spans())
 }
@@ -135,6 +139,7 @@ const (
 	frontKilled
 	frontOff
 	zooKeeperStopped
+	limitsFilled // it is never mended, so the cluster must recover in spite of it
 )
 
 // defectsAt returns what is broken at a time.
@@ -202,6 +207,8 @@ func (p faultPlan) defectsOf(f planFault, lasted time.Duration) defects {
 		return defects{{kind: frontKilled, number: firstFront(f.victim)}}
 	case faultZooKeeperDown:
 		return defects{{kind: zooKeeperStopped}}
+	case faultCrowd:
+		return defects{{kind: limitsFilled}}
 	}
 	return nil // an operator's command breaks nothing
 }

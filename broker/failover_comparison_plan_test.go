@@ -151,8 +151,8 @@ func randomPlan(seed uint64) faultPlan {
 	first := p.randomFault(rnd, oneOf(rnd, faultKinds...), p.randomVictim(rnd))
 	first.at = planLead
 	p.faults = []planFault{first}
-	// Failed authentication shows only when a broker needs new connections.
-	if p.has(faultAuthentication, faultCertificate) || rnd.IntN(2) == 0 {
+	// Failed authentication and full limits show only when a broker needs new connections.
+	if p.has(faultAuthentication, faultCertificate, faultCrowd) || rnd.IntN(2) == 0 {
 		p.faults = append(p.faults, p.secondFault(rnd, first))
 	}
 	return p
@@ -185,7 +185,9 @@ func (p faultPlan) secondFault(rnd *rand.Rand, first planFault) planFault {
 
 // excludes reports whether the plan can take no fault of this kind any more.
 func (p faultPlan) excludes(kind faultKind) bool {
-	for _, once := range [][]faultKind{{faultPowerLoss}, {faultReassignment, faultElection}, {faultSilentServer, faultRefusingServer}} {
+	for _, once := range [][]faultKind{
+		{faultPowerLoss}, {faultCrowd}, {faultReassignment, faultElection}, {faultSilentServer, faultRefusingServer},
+	} {
 		if slices.Contains(once, kind) && p.has(once...) {
 			return true
 		}
@@ -213,7 +215,7 @@ func (p faultPlan) randomFault(rnd *rand.Rand, kind faultKind, victim int32) pla
 		f.length = 25 * time.Second
 	case faultAuthentication, faultCertificate:
 		f.length = 42 * time.Second // a broker may wait 30 s for its roles
-	case faultReassignment, faultElection, faultNewController:
+	case faultReassignment, faultElection, faultNewController, faultCrowd:
 		f.length = 2 * time.Second
 	}
 	return f

@@ -3,7 +3,9 @@ package broker_test
 import (
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -51,13 +53,9 @@ func (p faultPlan) run(t *testing.T, failover bool, logger *slog.Logger) *planRu
 	}
 	r := &planRun{plan: p, producers: map[planLoad]*simulator.TimedProducer{}, stragglers: map[protocol.TopicPartition]*simulator.TimedProducer{}}
 	synctest.Test(t, func(t *testing.T) {
-		r.Cluster = simulator.New(t, simulator.Config{
-			Brokers:    int(p.brokers),
-			Seed:       p.seed,
-			Logger:     logger.With("failover", failover),
-			Properties: properties,
-		})
+		r.Cluster = simulator.New(t, simulator.Config{Seed: p.seed, Logger: logger.With("failover", failover)})
 		defer r.Close()
+		r.addNodes(properties)
 		r.operator = newPlanOperator(r.Cluster)
 		defer r.operator.close()
 		if !r.startBrokers() || !r.createTopics() {
@@ -69,6 +67,32 @@ func (p faultPlan) run(t *testing.T, failover bool, logger *slog.Logger) *planRu
 		}
 	})
 	return r
+}
+
+// crowdLimit is the limit of connections that faultCrowd fills.
+const crowdLimit = 40
+
+// sharedAddress returns the address of the TLS listener that a broker shares with a crowd.
+func sharedAddress(broker int32) string {
+	return strings.Replace(simulator.MemberAddress(int(broker)), ":9092", ":9093", 1)
+}
+
+// addNodes adds the plan's brokers. For a crowd, they talk to each other on a further listener. The producers keep theirs, because
+// they would otherwise wait for a place after each error.
+func (r *planRun) addNodes(properties map[string]string) {
+	hasCrowd := r.plan.has(faultCrowd)
+	if hasCrowd {
+		maps.Copy(properties, tlsProperties(r.T))
+		properties["security.inter.broker.protocol"] = "SSL"
+		properties["listener.name.ssl.max.connections"] = fmt.Sprint(crowdLimit)
+	}
+	for _, id := range r.plan.brokersExcept() {
+		own := maps.Clone(properties)
+		if hasCrowd {
+			own["listeners"] = "PLAINTEXT://" + simulator.MemberAddress(int(id)) + ",SSL://" + sharedAddress(id)
+		}
+		r.AddNode(own)
+	}
 }
 
 // startBrokers leaves nothing to chance that decides who is the controller.
@@ -207,6 +231,11 @@ func (r *planRun) cause(d defect) {
 		r.ZooKeeper.StopFront(d.number, (*simnet.Process).PowerOff)
 	case zooKeeperStopped:
 		r.ZooKeeper.Stop()
+	case limitsFilled:
+		clients := &crowd{cluster: r.Cluster, login: loginWithTLS}
+		for _, n := range r.Nodes {
+			clients.add(crowdLimit, sharedAddress(n.ID)) // those that wait take the places that brokers give up
+		}
 	}
 }
 

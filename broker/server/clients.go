@@ -20,6 +20,9 @@ func (r *Request) Client() *clienttable.Connection { return r.conn.client }
 func (r *Request) SetClientSoftware(name, version string) {
 	r.conn.client.SetSoftware(name, version)
 	r.conn.identify(&r.Header)
+	if e := r.conn.overflowEntry; e != nil {
+		e.hasBrokerSoftware = name == protocol.BrokerSoftwareName && version == protocol.BrokerSoftwareVersion
+	}
 }
 
 // countRequest counts a request for the client's application. When it is called, c.request still holds the previous request.

@@ -45,6 +45,7 @@ func (c *conn) serve() {
 		c.finish(err)
 		return
 	}
+	c.checkClaim()
 	c.identifyAfterLogin() // enters the client into the table of clients
 	c.read()
 }

@@ -200,6 +200,14 @@ func (f *frameReader) packet(ctx context.Context, limit int) ([]byte, error) {
 	return f.readSmall(size)
 }
 
+// bufferHead reads the size field and the head of the next packet, without consuming them. It leaves the check of the size to packet.
+func (f *frameReader) bufferHead() error {
+	if err := f.bufferAtLeast(sizeFieldBytes); err != nil {
+		return err
+	}
+	return f.bufferAtLeast(sizeFieldBytes + min(f.peekSize(), headBytes-sizeFieldBytes))
+}
+
 // hasBuffered reports whether bytes of the next frame have been read already.
 func (f *frameReader) hasBuffered() bool { return f.chunk != nil && f.w > f.r }
 

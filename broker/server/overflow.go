@@ -24,6 +24,7 @@ import (
 // The type is safe for concurrent use.
 type overflow struct {
 	srv       *Server
+	probers   proberAddresses
 	shortages sysbudget.Shortages // counts the connections that were closed because the overflow was full
 
 	mu              sync.Mutex
@@ -50,7 +51,8 @@ const (
 
 // overflowEntry is what the overflow knows about a connection.
 type overflowEntry struct {
-	conn *conn
+	conn              *conn
+	hasBrokerSoftware bool // its ApiVersions request has named the software of brokers; only the connection's reader uses it
 
 	decided     chan struct{} // closed when the connection leaves stateWaiting, after the next two fields were set
 	logAndClose func()        // logs the refusal and schedules the close, once; nil in stateAdmitted
@@ -113,7 +115,7 @@ func (o *overflow) add(c *conn) (victim *conn) {
 		return nil
 	}
 	c.overflowEntry = e
-	o.recordSignLocked(e, atBrokerAddress, o.srv.isKnownBroker(c.host))
+	o.recordSignLocked(e, atBrokerAddress, o.isBrokerAddress(c.host))
 	if o.size() <= o.srv.cfg.OverflowConnections {
 		return nil
 	}
@@ -206,7 +208,7 @@ func (o *overflow) refuse(e *overflowEntry, why string, pause time.Duration) {
 		c.logFailure("connection refused", why)
 		time.AfterFunc(pause, c.close)
 	})
-	fromBrokerAddress := o.srv.isKnownBroker(c.host)
+	fromBrokerAddress := o.isBrokerAddress(c.host)
 	o.recordSignLocked(e, atBrokerAddress, fromBrokerAddress)
 	if fromBrokerAddress {
 		e.decision = stateTolerated
@@ -214,6 +216,11 @@ func (o *overflow) refuse(e *overflowEntry, why string, pause time.Duration) {
 	}
 	e.decision = stateRefused
 	e.logAndClose()
+}
+
+// isBrokerAddress reports whether a broker has registered an address, or has sent probes from it.
+func (o *overflow) isBrokerAddress(host string) bool {
+	return o.probers.has(host) || o.srv.isKnownBroker(host)
 }
 
 func (o *overflow) usage(name string) sysbudget.Usage {

@@ -22,19 +22,27 @@ import (
 
 // waitBeforeLogin waits until a connection in the overflow may begin its TLS handshake or authentication. Both use the resources
 // that the limits are meant to protect, and both come before the first request shows who has connected. A connection that
-// is not admitted may therefore begin them only if it comes from a broker's address.
+// is not admitted may therefore begin them only if it comes from the address of a registered broker, or claims to be a broker's.
 func (c *conn) waitBeforeLogin() error {
 	if c.overflowEntry == nil || !c.listener.needsLogin() {
 		return nil
 	}
+	if c.readLoginStart() != nil {
+		return errClosed // the client has left without a word, or the server has ended the connection
+	}
+	c.touch()
 	// The wait does not count against the time limit for the login. beginLogin sets a new deadline afterwards.
 	c.handshakeDeadline.Store(math.MaxInt64)
 	defer c.beginLogin()
-	// Look at the address again after each pause, because a broker that has just registered is known only after the next read of
-	// the registrations. The loop also ends when the connection is admitted, which sets c.overflowEntry to nil.
+	// Look again after each pause. A broker that has just registered is known only after the next read of the registrations, and
+	// the address may have had too many claims. The loop also ends when the connection is admitted, which sets c.overflowEntry to nil.
 	for pause := 10 * time.Millisecond; c.overflowEntry != nil; pause *= 2 {
 		if c.srv.isKnownBroker(c.host) {
 			c.srv.overflow.recordSign(c.overflowEntry, atBrokerAddress, true)
+			return nil
+		}
+		if c.overflowEntry.state() != stateRefused && c.makeClaim() {
+			c.srv.overflow.recordSign(c.overflowEntry, actsAsBroker, true)
 			return nil
 		}
 		if err := c.awaitAdmissionOrClose(time.After(pause)); err != nil {
@@ -58,12 +66,20 @@ func (c *conn) passOverflow(h *protocol.RequestHeader) error {
 	if h.Key == protocol.SaslHandshake && c.session != nil {
 		return nil // the connection has passed waitBeforeLogin and logged in, so it may also re-authenticate
 	}
-	ofBroker := c.isBrokersRequest(h)
+	ofBroker := c.isBrokersRequest(h) || c.isBrokersClientRequest(h)
 	c.srv.overflow.recordSign(e, actsAsBroker, ofBroker)
 	if ofBroker {
 		return nil
 	}
 	return c.awaitAdmissionOrClose(nil)
+}
+
+// isBrokersClientRequest reports whether a broker sends a request of the kind that clients send, such as the Produce of a relay topic.
+// It uses the budgets of clients, but needs no place: clients may keep theirs for ever.
+func (c *conn) isBrokersClientRequest(h *protocol.RequestHeader) bool {
+	// An application may have a number as its client id, too.
+	hasBrokerClientID := h.ClientID == protocol.RelayClientID || (isBrokerID(h.ClientID) && c.overflowEntry.hasBrokerSoftware)
+	return hasBrokerClientID && c.hasBrokerRights()
 }
 
 // awaitAdmissionOrClose treats the connection as a client's, which may go on only if it is admitted. It has three outcomes:

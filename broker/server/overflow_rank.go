@@ -8,7 +8,7 @@ package server
 type rank uint8
 
 const (
-	actsAsBroker    rank = 1 // its last request was a broker's
+	actsAsBroker    rank = 1 // its last request was a broker's, or it logs in with the claim to be one
 	atBrokerAddress rank = 2
 	ranks                = 4
 )

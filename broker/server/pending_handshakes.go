@@ -35,14 +35,14 @@ func (p *pendingHandshakes) init(cfg *Config) {
 
 // handshakesFor returns the pendingHandshakes that limit a connection's handshake. Brokers have a separate instance,
 // because they need new connections just when thousands of clients do: after a failure. Before the handshake, only the
-// listener and the address can tell who connects. While the clients' instance is not busy, a broker may as well use it, which
-// saves the look-up of the address.
+// listener, the address and a claim can tell who connects. While the clients' instance is not busy, a broker may as well use it,
+// which saves the look-up of the address.
 func (s *Server) handshakesFor(c *conn) *pendingHandshakes {
 	isBrokerListener := s.conns.mayEvictOthers(c.listener) // true for the inter-broker listener, if clients have another one
 	if isBrokerListener {
 		return &s.brokerHandshakes
 	}
-	if s.clientHandshakes.isBusy() && s.isKnownBroker(c.host) {
+	if s.clientHandshakes.isBusy() && (s.isKnownBroker(c.host) || c.makeClaim()) {
 		return &s.brokerHandshakes
 	}
 	return &s.clientHandshakes

@@ -12,7 +12,8 @@ import (
 // maxProbeBytes bounds the body of a probe.
 const maxProbeBytes = 256
 
-// ProbeHandler returns the content of the response to another broker's probe. It must not wait.
+// ProbeHandler returns the content of the response to another broker's probe. It is empty unless the probe is meant for this
+// broker of this cluster. The handler must not wait.
 type ProbeHandler func(content []byte) []byte
 
 // accepts reports whether a request is the probe of an authenticated broker.
@@ -36,8 +37,13 @@ func (handler ProbeHandler) serve(c *conn, h protocol.RequestHeader, body []byte
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.SetVersion(h.Version)
 	req.(*kmsg.ApiVersionsRequest).UnknownTags.Each(func(tag uint32, content []byte) {
-		if tag == protocol.ProbeTag {
-			resp.UnknownTags.Set(tag, handler(content))
+		if tag != protocol.ProbeTag {
+			return
+		}
+		result := handler(content)
+		resp.UnknownTags.Set(tag, result)
+		if len(result) > 0 {
+			c.srv.overflow.probers.add(c.host)
 		}
 	})
 	p := newResponse(c.srv.pool)

@@ -27,6 +27,7 @@ type Server struct {
 	// Each kind of peer has its own limits on memory and on TLS handshakes, so that it cannot use up those of the others.
 	clients, brokers, unauthenticated  budgets
 	clientHandshakes, brokerHandshakes pendingHandshakes
+	claims                             loginClaims // the logins that claim to be those of brokers
 	fetchQueues                        fetchQueues // limits how many expensive fetches run at a time
 
 	conns    *connSet     // all open connections

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"bytes"
+	"cmp"
 	"crypto/tls"
 	"encoding/binary"
 	"io"
@@ -30,11 +32,11 @@ func (s *tlsSocket) handshake() (err error) {
 		}
 	}()
 	c := s.owner // the server's state of the connection
-	if err := s.readFirstByte(); err != nil {
+	if err := s.readFirstBytes(); err != nil {
 		return &handshakeError{reason: "the client has sent nothing: " + err.Error(), silent: true}
 	}
 	c.touch() // the connection is not idle
-	if s.firstByte[0] != recordTypeHandshake {
+	if s.firstBytes[0] != recordTypeHandshake {
 		return &handshakeError{reason: "the client does not use TLS: set its security.protocol to " + c.listener.Protocol}
 	}
 	s.handshakes = c.srv.handshakesFor(c)
@@ -47,6 +49,10 @@ func (s *tlsSocket) handshake() (err error) {
 			s.handshakes.releaseSlot()
 		}
 	}()
+	// The handshake needs a large goroutine stack. Grow it only after a whole first TLS record, so that idle clients cost little.
+	if hasWholeRecord(s.firstBytes) {
+		growstack.ForHandshake()
+	}
 	s.layer = tls.Server(s, c.listener.TLS.Server())
 	err = s.layer.Handshake()
 	if err == nil {
@@ -91,27 +97,51 @@ func (s *tlsSocket) identify(state tls.ConnectionState) (err error) {
 	return err
 }
 
-// readFirstByte waits for the client's first byte, and stores it in s.firstByte. Until then, the connection needs no layer.
-func (s *tlsSocket) readFirstByte() error {
-	s.mustReplayFirstByte = true // the layer needs this byte too, and gets it from its first call of s.Read
-	if !s.isTCP() {
-		_, err := io.ReadFull(s.Conn, s.firstByte[:])
-		return err
+// maxFirstBytes bounds what a connection holds while it waits for its handshake. A usual ClientHello fits.
+const maxFirstBytes = 2 << 10
+
+// readFirstBytes waits until the client has sent something, and stores it in s.firstBytes. Until then, the connection needs no layer.
+// A second call does nothing.
+func (s *tlsSocket) readFirstBytes() error {
+	if s.firstBytes != nil {
+		return nil
 	}
-	var n int
+	if !s.isTCP() {
+		return s.keepFirstBytes(func(p []byte) (int, error) { return io.ReadAtLeast(s.Conn, p, 1) })
+	}
 	var err error
 	raw := s.owner.frames.raw // the socket, as a syscall.RawConn
 	waitErr := raw.Read(func(fd uintptr) bool {
-		n, err = nowait.Read(fd, s.firstByte[:])
+		err = s.keepFirstBytes(func(p []byte) (int, error) { return nowait.Read(fd, p) })
 		return err != syscall.EAGAIN // false makes raw.Read wait until the socket is readable, and call again
 	})
-	switch {
-	case waitErr != nil:
-		return waitErr
-	case n == 0 && err == nil:
+	return cmp.Or(waitErr, err)
+}
+
+// keepFirstBytes calls read once, and keeps only as much memory as it has filled.
+func (s *tlsSocket) keepFirstBytes(read func(p []byte) (int, error)) error {
+	pool := s.owner.srv.pool
+	buf := pool.get(maxFirstBytes)
+	defer pool.put(buf)
+	n, err := read(buf.b[:maxFirstBytes])
+	if err != nil {
+		return err
+	}
+	if n == 0 {
 		return io.EOF
 	}
-	return err
+	s.firstBytes = bytes.Clone(buf.b[:n])
+	return nil
+}
+
+// replayFirstBytes moves the first bytes to p, as far as they fit.
+func (s *tlsSocket) replayFirstBytes(p []byte) int {
+	n := copy(p, s.firstBytes)
+	s.firstBytes = s.firstBytes[n:]
+	if len(s.firstBytes) == 0 {
+		s.firstBytes = nil // frees their memory
+	}
+	return n
 }
 
 // callWithoutSlot calls readOrWrite, which reads from the client or writes to it during the handshake. It releases the processor
@@ -133,18 +163,8 @@ func (s *tlsSocket) callWithoutSlot(readOrWrite func(p []byte) (int, error), p [
 	return got, err
 }
 
-func (s *tlsSocket) readDuringHandshake(p []byte) (int, error) {
-	n, err := s.callWithoutSlot(s.Conn.Read, p)
-	// The handshake needs a large goroutine stack. Grow it only after a whole first TLS record, so that idle clients cost little.
-	if !s.hasReadSocket && completesFirstRecord(p[:n]) {
-		growstack.ForHandshake()
-	}
-	s.hasReadSocket = true
-	return n, err
-}
-
-// completesFirstRecord reports whether b holds all the rest of the client's first record. The record's first byte was read earlier, so
-// b begins with the remaining 4 bytes of the record header: 2 for the version, and 2 for the length.
-func completesFirstRecord(b []byte) bool {
-	return len(b) >= 4 && len(b)-4 >= int(binary.BigEndian.Uint16(b[2:]))
+// hasWholeRecord reports whether b begins with a whole TLS record. Its header has 1 byte for the type, 2 for the version, and 2 for the
+// length.
+func hasWholeRecord(b []byte) bool {
+	return len(b) >= 5 && len(b)-5 >= int(binary.BigEndian.Uint16(b[3:]))
 }

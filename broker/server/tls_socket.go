@@ -43,12 +43,10 @@ type tlsSocket struct {
 	handshakeDone atomic.Bool
 
 	// These belong to the goroutine that reads the connection.
-	firstByte           [1]byte            // the client's first byte, which is read before the TLS layer exists
-	mustReplayFirstByte bool               // that byte has not been passed to crypto/tls yet
-	hasReadSocket       bool               // crypto/tls has read from the socket at least once
-	holdsSlot           bool               // the connection holds one of the slots of handshakes
-	handshakes          *pendingHandshakes // has the slots, which limit how many handshakes compute at a time
-	receiver            tlsReceiver        // reads from a TCP socket after the handshake
+	firstBytes []byte             // what was read before the TLS layer existed, and has not been passed to crypto/tls yet
+	holdsSlot  bool               // the connection holds one of the slots of handshakes
+	handshakes *pendingHandshakes // has the slots, which limit how many handshakes compute at a time
+	receiver   tlsReceiver        // reads from a TCP socket after the handshake
 
 	mu           sync.Mutex
 	encrypted    *buffer // encrypted records to be sent, nil if there are none
@@ -68,11 +66,10 @@ func (s *tlsSocket) Read(p []byte) (int, error) {
 
 func (s *tlsSocket) read(p []byte) (int, error) {
 	switch {
-	case s.mustReplayFirstByte:
-		s.mustReplayFirstByte = false
-		return copy(p, s.firstByte[:]), nil
+	case s.firstBytes != nil:
+		return s.replayFirstBytes(p), nil
 	case !s.handshakeDone.Load():
-		return s.readDuringHandshake(p)
+		return s.callWithoutSlot(s.Conn.Read, p) // lets another handshake compute during the read
 	case !s.isTCP():
 		return s.Conn.Read(p)
 	}

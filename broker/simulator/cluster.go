@@ -2,8 +2,10 @@ package simulator
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
 	"math/rand/v2"
+	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -35,6 +37,8 @@ type Cluster struct {
 	Failpoint Failpoint       // sees the writes of all nodes
 	// Watched are the partitions that the waits and the random faults look at. The test sets them.
 	Watched []protocol.TopicPartition
+	// Login does the TLS handshake or the authentication on each connection of NewWire. The test sets it if its listeners need that.
+	Login func(context.Context, net.Conn) (net.Conn, error)
 
 	seed    uint64
 	logger  *slog.Logger

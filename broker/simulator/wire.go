@@ -17,7 +17,8 @@ import (
 // Wire is a client's connection to a broker. One goroutine uses it.
 type Wire struct {
 	process *simnet.Process
-	conn    net.Conn // nil while there is none
+	login   func(context.Context, net.Conn) (net.Conn, error) // see Cluster.Login
+	conn    net.Conn                                          // nil while there is none
 	broker  int32
 	id      int32
 	pending []int32 // of requests that wait for their response
@@ -26,7 +27,7 @@ type Wire struct {
 }
 
 // NewWire returns a wire of the clients' process. It connects at its first request.
-func (c *Cluster) NewWire() *Wire { return NewWire(c.Clients) }
+func (c *Cluster) NewWire() *Wire { return &Wire{process: c.Clients, login: c.Login} }
 
 // NewWire returns a wire of any process.
 func NewWire(process *simnet.Process) *Wire { return &Wire{process: process} }
@@ -66,6 +67,15 @@ func (w *Wire) Open(broker int32) error {
 		return err
 	}
 	w.conn, w.broker = conn, broker
+	if w.login == nil {
+		return nil
+	}
+	loggedIn, err := w.login(ctx, conn)
+	if err != nil {
+		w.Close()
+		return err
+	}
+	w.conn = loggedIn
 	return nil
 }
 

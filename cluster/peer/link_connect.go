@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/authn"
 )
 
@@ -64,8 +65,8 @@ func (l *link) negotiate(ctx context.Context) error {
 	for _, version := range []int16{3, 0} { // a broker that refuses version 3 still understands version 0
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.SetVersion(version)
-		req.ClientSoftwareName = "gracchus"
-		req.ClientSoftwareVersion = "3.9"
+		req.ClientSoftwareName = protocol.BrokerSoftwareName
+		req.ClientSoftwareVersion = protocol.BrokerSoftwareVersion
 		resp, err := l.roundTrip(ctx, req)
 		if err != nil {
 			return err

@@ -45,8 +45,11 @@ func (p *Pool) DialProbes(ctx context.Context, e cluster.Endpoint, timeout time.
 
 // Probe sends a probe, and returns the content of the response. It is empty if the receiver does not know probes.
 func (c *ProbeConn) Probe(ctx context.Context, content []byte) (result []byte, err error) {
-	const kafkaRelease = "3.9" // brokers speak the protocol of this release with each other
-	req := &kmsg.ApiVersionsRequest{Version: protocol.ProbeVersion, ClientSoftwareName: "gracchus", ClientSoftwareVersion: kafkaRelease}
+	req := &kmsg.ApiVersionsRequest{
+		Version:               protocol.ProbeVersion,
+		ClientSoftwareName:    protocol.BrokerSoftwareName,
+		ClientSoftwareVersion: protocol.BrokerSoftwareVersion,
+	}
 	req.UnknownTags.Set(protocol.ProbeTag, content)
 	resp, err := c.roundTrip(ctx, req)
 	if err != nil {

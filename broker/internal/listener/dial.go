@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/authn"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
@@ -56,7 +57,9 @@ func (d *Dialer) encrypt(ctx context.Context, conn net.Conn, e cluster.Endpoint)
 	if endpoint == nil {
 		return nil, fmt.Errorf("listener %s of the other broker uses TLS, and this broker has no certificates for it", e.Listener)
 	}
-	return hostenv.Handshake(ctx, conn, endpoint.Client(e.Host))
+	settings := endpoint.Client(e.Host)
+	settings.NextProtos = []string{protocol.BrokerALPN} // lets this broker log in although clients fill the other one's limits
+	return hostenv.Handshake(ctx, conn, settings)
 }
 
 // authenticate authenticates this broker with another one, if its listener needs that. It closes the connection
