@@ -118,22 +118,18 @@ func (f *Fence) set(ctx context.Context, topics []string) error {
 }
 
 // Unfence lets the source's producers write again after a failed switch. It removes the fences that this switch has set,
-// except for the topics that are Stopping or Promoted by now. The parameter before is the mirror as it was when the switch began.
-// If this cluster does not respond, Unfence goes by those old states, and so cannot notice a promotion since then.
+// except for the topics that are Stopping or Promoted by now. If it cannot find out which those are, it removes no fence.
+// Another command may have promoted the topics, and both clusters would then take writes.
 //
 // mayRemain lists the topics whose fences the operator may have to remove by hand. If the removal fails, these are the fences of this
 // switch. Otherwise they are those that somebody else has set.
-func (s *Switch) Unfence(ctx context.Context, before *Mirror) (removed, mayRemain []string, err error) {
-	m, err := Find(ctx, s.Client, s.Mirror)
+func (s *Switch) Unfence(ctx context.Context) (removed, mayRemain []string, err error) {
+	ours := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Fence.addedByUs)), func(name string) bool { return !s.Fence.addedByUs[name] })
+	m, err := s.findWithRetries(ctx)
 	if err != nil {
-		m = before
+		return nil, ours, fmt.Errorf("it is unknown whether another command has promoted the topics: %w", err)
 	}
-	var toRemove []string
-	for _, name := range slices.Sorted(maps.Keys(s.Fence.addedByUs)) {
-		if s.Fence.addedByUs[name] && !m.stateOf(name).IsSwitched() {
-			toRemove = append(toRemove, name)
-		}
-	}
+	toRemove := slices.DeleteFunc(ours, func(name string) bool { return m.stateOf(name).IsSwitched() })
 	if len(toRemove) > 0 {
 		if err := Poll(ctx, After(s.Patience), func() error { return s.Fence.remove(ctx, toRemove) }); err != nil {
 			return nil, toRemove, err // none is known to be removed, so all may remain

@@ -107,14 +107,14 @@ func awaitComplete(
 		return m, nil
 	}
 	// kept has the topics whose fence stays, because this command did not set it, or could not remove it.
-	removed, kept, removeErr := s.Unfence(context.WithoutCancel(ctx), before)
+	removed, kept, removeErr := s.Unfence(context.WithoutCancel(ctx))
 	if len(removed) > 0 {
 		say(cmd, "removed the fence of %s", text.List(removed, maxListedNames))
 	}
 	// A fence can be an ACL that denies writes, and a mirror would copy that ACL to this cluster. A switch therefore stops the copying
 	// of ACLs before it fences. Tell the user how to start the copying again.
 	if copier := before.ACLs.Mirror; copier != "" { // the name of the mirror that copied ACLs
-		warn(cmd, "mirror "+copier+" may have stopped copying ACLs; when the source has no fence, repeat gracchus mirror create with --acls")
+		warn(cmd, "mirror "+copier+" may have stopped copying ACLs; when the source has no fence, run gracchus mirror follow "+copier)
 	}
 	if removeErr != nil {
 		warn(cmd, "cannot check or remove the fence: "+removeErr.Error())

@@ -172,7 +172,7 @@ func TestMirrorFenceIsRemoved(t *testing.T) {
 		}
 		rounds()
 		target.expect(mirrorstatus.Following, 0, 3)
-		removed, kept, err := s.Unfence(t.Context(), before)
+		removed, kept, err := s.Unfence(t.Context())
 		if err != nil || !slices.Equal(removed, []string{"t"}) || !slices.Equal(kept, []string{"t2"}) {
 			t.Errorf("removed %v, kept %v: %v", removed, kept, err)
 		}
@@ -417,5 +417,25 @@ func TestMirrorNamesOffsetsThatTheSourceLacks(t *testing.T) {
 		if rounds(); before != nil || target.mirror().AheadNote() == nil {
 			t.Errorf("the notes are %q, and then %q", before, target.mirror().AheadNote())
 		}
+	})
+}
+
+// Another command has promoted the topic, and this one cannot see that.
+func TestFenceStaysIfThePromotionIsUnknown(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		target.follow(source)
+		s := target.fencer(source)
+		_, err := s.AwaitComplete(t.Context(), 0, time.Minute)
+		target.must(err)
+		target.failOver()
+		target.stop()
+		s.Client = target.host.Client(t, kgo.SeedBrokers(target.address))
+		defer s.Client.Close()
+		removed, kept, err := s.Unfence(t.Context())
+		if err == nil || len(removed) > 0 || !slices.Equal(kept, []string{"t"}) {
+			t.Errorf("removed %v, kept %v: %v", removed, kept, err)
+		}
+		_, err = source.send(record.NewBuilder(), "a")
+		source.failsWith(err, "POLICY_VIOLATION")
 	})
 }
