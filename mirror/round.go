@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
@@ -60,11 +62,22 @@ func (t *task) round(ctx context.Context, refresh bool) roundResult {
 }
 
 // sourceMetadata requests the source's metadata. Only the controller's broker needs all topics. The other brokers copy only groups.
+// They ask for __consumer_offsets, whose leaders show whether the source lists all groups.
 func (t *task) sourceMetadata(ctx context.Context, isController bool) (*source.Metadata, error) {
 	if isController {
 		return t.client.Metadata(ctx, nil) // nil requests all topics
 	}
-	return t.client.Metadata(ctx, []string{})
+	if time.Since(t.offsetsTopicDeniedAt) < deniedPause {
+		return t.client.Metadata(ctx, []string{})
+	}
+	metadata, err := t.client.Metadata(ctx, []string{protocol.ConsumerOffsetsTopic})
+	if err != nil {
+		return nil, err
+	}
+	if source.StateOf(metadata.Topics[protocol.ConsumerOffsetsTopic].Err) == mirrorstatus.Denied {
+		t.offsetsTopicDeniedAt = time.Now()
+	}
+	return metadata, nil
 }
 
 var errUnknownMirror = errors.New("the broker does not know the mirror")

@@ -38,6 +38,8 @@ type task struct {
 	topics topicSync
 	groups groupSync
 	logged map[string]bool // the problems of the last round
+
+	offsetsTopicDeniedAt time.Time // when the source last refused to describe __consumer_offsets
 }
 
 // replyChannel is a request to a task. The task sends one result on it.
