@@ -166,6 +166,7 @@ func (p *parts) phases() []lifecycle.Phase {
 		{Name: "embedded ZooKeeper", Start: p.startZooKeeper, Stop: p.stopZooKeeper},
 		{Name: "ZooKeeper session", Start: p.startSession, Stop: p.stopSession},
 		{Name: "identity", Start: p.identify},
+		{Name: "mirrors of earlier releases", Start: p.upgradeMirrors},
 		{Name: "configuration changes", Start: p.startConfigs, Stop: lifecycle.StopOf(&p.configs)},
 		{Name: "certificates", Start: p.loadCertificates},
 		{Name: "finalized features", Start: p.startFeatures, Stop: lifecycle.StopOf(&p.features)},

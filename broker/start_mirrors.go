@@ -43,6 +43,11 @@ func newMirrors(p *parts) *mirror.Manager {
 	return m
 }
 
+// upgradeMirrors keeps the meaning of the mirrors that an earlier release has stored.
+func (p *parts) upgradeMirrors(ctx context.Context) error {
+	return mirror.KeepEarlierRules(ctx, p.zk, p.store.Directories, p.levels.Logger(mirrorLogger))
+}
+
 // startMirrors starts the work for the mirrors that exist, and for later ones.
 func (p *parts) startMirrors(context.Context) error {
 	p.configs.OnBrokerChange(p.mirrors.SettingsChanged)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/cli/exit"
 )
@@ -50,4 +51,42 @@ func copyACLsUntil(t *testing.T, command string) {
 			t.Errorf("%s: %+v", line, got)
 		}
 	}
+}
+
+func TestMirrorCopiesACLsAgainAfterFollow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := useSites(t)
+		s.start(oldSite, "authorizer.class.name="+aclAuthorizer, "super.users=User:ANONYMOUS", "gracchus.create.topics=orders,audit")
+		s.start(newSite, "authorizer.class.name="+aclAuthorizer, "super.users=User:ANONYMOUS")
+		succeedLine(t, "", "acl add --allow-principal User:first --topic orders --operation Read -b "+oldSite)
+		succeedLine(t, "", "mirror create old --topics .* --acls --yes")
+		wantSaid := func(want string) {
+			t.Helper()
+			wantParts(t, succeedLine(t, "", "mirror describe old").err, want)
+			wantParts(t, run(t, "", "doctor").out, want)
+		}
+
+		succeedLine(t, "", "mirror failover old --topics orders --yes")
+		wantSaid("Mirror old copies no ACLs since a switch")
+		succeedLine(t, "lost\n", "produce orders")
+		succeedLine(t, "", "acl add --allow-principal User:local --topic orders --operation Read")
+		succeedLine(t, "", "acl add --allow-principal User:second --topic orders --operation Read -b "+oldSite)
+		const fence = " --deny-principal User:* --topic audit --operation Write --yes -b " + oldSite
+		succeedLine(t, "", "acl add"+fence)
+		wantParts(t, succeedLine(t, "", "mirror follow old --topics orders --discard --yes").err, "still copies no ACLs", "as a fence does")
+		succeedLine(t, "", "acl remove"+fence)
+		wantParts(t, succeedLine(t, "", "mirror follow old").err, "still copies no ACLs", "Add --yes")
+		wantSaid("a switch has paused their copy, but no topic is promoted")
+
+		wantParts(t, succeedLine(t, "", "mirror follow old --yes").out, "to remove: Allow Read for User:local")
+		time.Sleep(10 * time.Second) // simulated; the mirror compares the ACLs every 5 seconds
+		if got := succeedLine(t, "", "acl list").out; strings.Contains(got, "User:local") || !strings.Contains(got, "User:second") {
+			t.Error(got)
+		}
+
+		succeedLine(t, "", "mirror failover old --topics orders --yes")
+		succeedLine(t, "", "mirror create old --topics .*")
+		succeedLine(t, "", "mirror follow old --topics orders --yes")
+		wantSaid("Mirror old copies no ACLs.")
+	})
 }

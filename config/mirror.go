@@ -32,6 +32,14 @@ var mirrorProperties = []property{
 			"they delete records by their own retention, and not when the source does."},
 }
 
+// mirrorNotes describes the settings gracchus.note.mirror.<mirror>.<key>, by their keys.
+var mirrorNotes = []property{
+	{name: mirrorconfig.RulesNote, kind: kindString, own: true,
+		doc: "With earlier, " + mirrorconfig.EarlierRulesText + ". An upgrade sets it for the mirrors that had these rules."},
+	{name: mirrorconfig.ACLsNote, kind: kindString, own: true,
+		doc: "With paused, a switch has turned the copy of ACLs off, and gracchus mirror follow turns it on again."},
+}
+
 // mirrorProperty returns the description of a setting of the cluster's mirrors, or nil.
 func mirrorProperty(name string) *property {
 	if name == mirrorconfig.OldProducerIDs {
@@ -40,6 +48,13 @@ func mirrorProperty(name string) *property {
 			own:  true,
 			doc:  "The number of producer ids that the cluster had handed out before its first mirror. The controller sets it.",
 		}
+	}
+	if mirrorconfig.IsNote(name) {
+		_, key := mirrorconfig.SplitNote(name)
+		if i := slices.IndexFunc(mirrorNotes, func(p property) bool { return p.name == key }); i >= 0 {
+			return &mirrorNotes[i]
+		}
+		return nil
 	}
 	_, key, _ := strings.Cut(strings.TrimPrefix(name, mirrorconfig.Prefix), ".") // drops the mirror's name
 	for _, p := range mirrorProperties {

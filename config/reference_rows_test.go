@@ -226,6 +226,9 @@ func MirrorRows() (rows []ReferenceRow) {
 		name := strings.Replace(p.name, mirrorconfig.ConfigPrefix, mirrorconfig.ConfigPrefix+"SETTING", 1)
 		add(mirrorconfig.Setting("NAME", name), strings.ToLower(kmsg.ConfigType(p.kind).String()), p.doc)
 	}
+	for _, p := range mirrorNotes {
+		add(mirrorconfig.Note("NAME", p.name), "string", p.doc)
+	}
 	add(mirrorconfig.OldProducerIDs, "long", mirrorProperty(mirrorconfig.OldProducerIDs).doc)
 	for _, name := range slices.Sorted(maps.Keys(mirrorTopicDocs)) {
 		add(name, "string", mirrorTopicDocs[name])

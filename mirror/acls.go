@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/mirror/internal/compare"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
 // A mirror can copy the ACLs of its source cluster. The differences are applied in up to four steps: add DENY entries, add ALLOW
@@ -27,6 +28,26 @@ type aclSync struct {
 	cfg    *Config
 	client *source.Client
 	logger *slog.Logger
+	logged string // the last message of logMode
+}
+
+// logMode logs whether the ACLs of a mirror's source are copied, once at first and then at each change.
+func (s *aclSync) logMode(m *mirrorconfig.Mirror) {
+	message := "the mirror copies no ACLs"
+	level := slog.LevelInfo
+	switch {
+	case m.ACLs:
+		message = "the mirror copies the ACLs of its source"
+	case mirrorconfig.ACLMirror(s.cfg.Topics.Mirrors(), m.ClusterID) != "":
+		message = "another mirror copies the ACLs of this source"
+	case m.ACLsPaused:
+		message = "the mirror copies no ACLs, because a switch has paused that; gracchus mirror follow ends the pause"
+		level = slog.LevelWarn
+	}
+	if message != s.logged {
+		s.logger.Log(context.Background(), level, message)
+		s.logged = message
+	}
 }
 
 // runRound compares the ACLs of both clusters once, applies the differences, and returns the resulting status. isRequested is true
@@ -139,9 +160,12 @@ func (m *Manager) PreviewACLs(ctx context.Context, mirror string) (p mirrorstatu
 		for _, b := range step.ACLs {
 			if step.Remove {
 				p.Removed = append(p.Removed, compare.ACLText(b))
-			} else if plan.Restricting[b] {
+				continue
+			}
+			if plan.Restricting[b] {
 				p.Restricting = append(p.Restricting, compare.ACLText(b))
 			}
+			p.AddsFence = p.AddsFence || b == acl.DenyAllWrites(b.Name)
 		}
 	}
 	slices.Sort(p.Removed)

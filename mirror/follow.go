@@ -39,11 +39,12 @@ func (m *Manager) Candidates(ctx context.Context, mirror string) mirrorstatus.Ca
 	if localErr != nil {
 		return mirrorstatus.Candidates{Error: localErr.Error()}
 	}
-	// Keep the source's topics that exist here too, are not internal topics of the brokers, and are not copied yet.
+	// Keep the source's topics that exist here too, are not internal topics of the brokers or of tools, and are not copied yet.
 	maps.DeleteFunc(metadata.Topics, func(name string, t source.Topic) bool {
 		local, exists := localTopics[name]
 		alreadyCopy := local.Settings[mirrorconfig.TopicMirror] == mirror && mirrorconfig.StateOf(local.Settings).IsCopy()
-		return !exists || m.cfg.isReserved(name, t) || alreadyCopy
+		isClustersOwn := mirrorconfig.IsSystemName(name) && local.ID != t.ID // the rounds report it as skipped
+		return !exists || m.cfg.isReserved(name, t) || isClustersOwn || alreadyCopy
 	})
 	acls, err := client.ACLs(ctx)
 	// The ACLs are needed only to see which topics are fenced. If the source has no authorizer, or refuses to show its ACLs, only

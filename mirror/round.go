@@ -32,6 +32,9 @@ func (t *task) round(ctx context.Context, refresh bool) roundResult {
 	_, r.Controller = t.cfg.Controller.Active() // whether this broker is the controller
 	metadata, sourceErr := t.sourceMetadata(ctx, r.Controller)
 	mirror := t.cfg.Topics.Mirrors()[t.client.Mirror]
+	if r.Controller && mirror != nil {
+		t.acls.logMode(mirror)
+	}
 	var err error
 	switch { // an error in the mirror's definition takes precedence over one from the source
 	case mirror == nil:

@@ -61,7 +61,7 @@ func definesMirror(setting string) bool {
 	return mirrorconfig.IsClusterSetting(setting) && strings.HasSuffix(setting, mirrorconfig.ClusterID)
 }
 
-// addMirror adds the problems of a mirror, or else a sentence which says that it works.
+// addMirror adds the problems of a mirror, or else a sentence which says that it works. It also says if the mirror copies no ACLs.
 func (o *outcome) addMirror(m *mirrors.Mirror) {
 	d := m.Diagnosis()
 	problems := d.Problems()
@@ -69,6 +69,9 @@ func (o *outcome) addMirror(m *mirrors.Mirror) {
 	if len(problems) == 0 {
 		topics := text.Count(len(m.Names(mirrorconfig.Following)), "topic")
 		o.good = append(o.good, strings.TrimSpace(fmt.Sprintf("Mirror %s copies %s. %s", m.Name, topics, d.Lag)))
+	}
+	if remark := m.ACLRemark(); remark != "" {
+		o.good = append(o.good, remark)
 	}
 }
 

@@ -181,6 +181,7 @@ var (
 	CheckMirrorWaiting = mirrorChecks.add("mirror-waiting", onlyWarning,
 		"A partition, a group or a switch waits for something that may pass. A topic is `discarding`. The copy has been behind for a minute, "+
 			"and does not catch up. A log starts later than the source's. The mirror does not look for new topics. A drill is under way. "+
+			"The copy of ACLs is paused although no topic is promoted. "+
 			"A streams group [would lack its state](mirror.md#kafka-streams). Or the source has deleted records before they were copied.",
 		"If it lasts, remove the cause that the message names.")
 	CheckMirrorLacking = mirrorChecks.add("mirror-lacking", onlyFailure,

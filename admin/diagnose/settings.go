@@ -96,8 +96,8 @@ func (n SettingNames) accepts(name string) bool {
 	switch {
 	case !MayBeMisspelt(name), slices.Contains(n.Known, name), strings.HasPrefix(name, movesPrefix):
 		return true
-	case name == mirrorconfig.OldProducerIDs:
-		// The controller sets this one. After a downgrade the brokers may not know it, but it is needed again after the next upgrade.
+	case name == mirrorconfig.OldProducerIDs, mirrorconfig.IsNote(name):
+		// Gracchus sets these itself. After a downgrade the brokers may not know them, but they are needed again after the next upgrade.
 		return true
 	}
 	// Only a Gracchus broker can tell whether a name with ownPrefix is right.

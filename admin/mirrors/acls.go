@@ -24,6 +24,9 @@ import (
 type ACLCopy struct {
 	Mirror string // the name of the mirror that copies the ACLs, or ""
 	mirrorstatus.ACLs
+
+	PausedMirror string // the name of the mirror whose copy of the ACLs a switch has turned off, or ""
+	switched     bool   // a topic of the source is promoted here, or is being promoted; set only if Mirror is ""
 }
 
 // aclMirrorOf returns the name of the mirror that copies the ACLs of the given mirror's source, or "" if none does.
@@ -36,6 +39,9 @@ func aclMirrorOf(mirror string, stored *mirrorstatus.Stored) string {
 // those of all brokers.
 func aclCopyOf(mirror string, stored *mirrorstatus.Stored, reports []admin.Reported[mirrorstatus.Broker]) ACLCopy {
 	aclMirror := aclMirrorOf(mirror, stored)
+	if aclMirror == "" {
+		return pausedCopyOf(mirror, stored)
+	}
 	for _, r := range reports {
 		if r.Report.Stored == stored { // the same pointer, so this is the controller's report
 			return ACLCopy{Mirror: aclMirror, ACLs: r.Report.Rounds[aclMirror].ACLs}
@@ -98,7 +104,7 @@ func (s *Switch) EndACLs(ctx context.Context) error {
 			return errNoController
 		}
 		if aclMirror := aclMirrorOf(s.Mirror, got.Report.Stored); aclMirror != "" {
-			return removeMirrorSetting(ctx, s.Client, aclMirror, mirrorconfig.ACLs)
+			return pauseACLs(ctx, s.Client, aclMirror)
 		}
 		return nil // no mirror copies the ACLs
 	})

@@ -31,6 +31,11 @@ func Store(ctx context.Context, client *kgo.Client, name string, old, next map[s
 			remove = append(remove, mirrorconfig.Setting(name, key))
 		}
 	}
+	return alterMirrors(ctx, client, set, remove)
+}
+
+// alterMirrors sets and removes settings and notes of mirrors, all at once.
+func alterMirrors(ctx context.Context, client *kgo.Client, set []admin.Property, remove []string) error {
 	allBrokers := admin.Resource{Type: kmsg.ConfigResourceTypeBroker} // a broker resource without a name
 	return allBrokers.Alter(ctx, toController{client}, set, remove)
 }

@@ -94,9 +94,9 @@ func (m *Mirror) NotSearching() (all Obstacles) {
 	return all
 }
 
-// SearchEndedMessage tells the user what a mirror no longer copies after the search has ended: new topics, topics that are deleted
-// here and so would have to be copied again, and ACLs.
-const SearchEndedMessage = "since its last switch, the mirror copies no new topics, none that you delete here, and no ACLs; " +
+// SearchEndedMessage tells the user what a mirror no longer copies after the search has ended: new topics, and topics that are deleted
+// here and so would have to be copied again.
+const SearchEndedMessage = "since its last switch, the mirror copies no new topics, and none that you delete here; " +
 	"repeat gracchus mirror create"
 
 // DeletedBeforeCopy returns the partitions in which the source has deleted records before they were copied. It leaves out the repartition

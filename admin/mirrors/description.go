@@ -93,6 +93,7 @@ func (m *Mirror) Notes() []string {
 		m.DeletedBeforeCopy().Lines(), // records that the source has deleted before they were copied
 		m.GroupProblems().Lines(),
 		m.ACLProblems().Lines(),
+		m.ACLsLeftPaused().Lines(),
 		m.logStartObstacles().Lines(), // partitions that start at a later offset than at the source
 		m.NotSearching().Lines(),      // the mirror no longer looks for new topics
 		m.AheadNote(),

@@ -3,7 +3,6 @@ package mirrors
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -15,7 +14,7 @@ import (
 // mirror copies those topics of another cluster, the source, that match its pattern. But such a controller begins no copy of a topic
 // whose name begins with "__". With a current controller, AddIgnoredTopics sends no request.
 func (m *Mirror) AddIgnoredTopics(ctx context.Context, client *kgo.Client) {
-	if !m.skipsUnderscoreTopics || m.Settings[mirrorconfig.Topics] == "" {
+	if !m.skipsUnderscoreTopics || m.EarlierRules || m.Settings[mirrorconfig.Topics] == "" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
@@ -29,7 +28,7 @@ func (m *Mirror) AddIgnoredTopics(ctx context.Context, client *kgo.Client) {
 	for _, name := range source.Topics {
 		reported := slices.ContainsFunc(m.Problems, func(p mirrorstatus.Problem) bool { return p.Topic == name })
 		alreadyCopied := m.Has(name)
-		if strings.HasPrefix(name, "__") && pattern.MatchesTopic(name) && !alreadyCopied && !reported {
+		if mirrorconfig.IsSystemName(name) && pattern.MatchesTopic(name) && !alreadyCopied && !reported {
 			m.addIgnored(name)
 		}
 	}

@@ -17,8 +17,14 @@ import (
 
 // merge builds the description of each mirror from the stored settings and the brokers' reports. The result is sorted by name.
 func merge(stored *mirrorstatus.Stored, reports []admin.Reported[mirrorstatus.Broker]) (all []*Mirror) {
-	for _, name := range slices.Sorted(maps.Keys(mirrorconfig.Parse(stored.Settings))) {
-		m := &Mirror{Name: name, Settings: settingsByKey(name, stored), ACLs: aclCopyOf(name, stored, reports)}
+	defined := mirrorconfig.Parse(stored.Settings)
+	for _, name := range slices.Sorted(maps.Keys(defined)) {
+		m := &Mirror{
+			Name:         name,
+			Settings:     settingsByKey(name, stored),
+			ACLs:         aclCopyOf(name, stored, reports),
+			EarlierRules: defined[name].EarlierRules,
+		}
 		sourceEnds := m.addRounds(reports)
 		for _, t := range stored.Topics {
 			if t.Mirror == name {

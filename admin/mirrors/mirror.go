@@ -24,6 +24,8 @@ type Mirror struct {
 	Groups   []mirrorstatus.Group
 	ACLs     ACLCopy
 
+	EarlierRules bool // see mirrorconfig.RulesNote
+
 	Compared        bool     // the controller's last comparison has reached the source
 	Errors          []string // why brokers have not compared the clusters, or have not responded
 	GroupErrors     []string // why some groups may be missing
@@ -60,6 +62,15 @@ func (m *Mirror) NamesIf(test func(mirrorconfig.State) bool) (names []string) {
 	return names
 }
 
+// TopicPattern returns the pattern by which the mirror finds new topics.
+func (m *Mirror) TopicPattern() (mirrorconfig.Pattern, error) {
+	pattern, err := mirrorconfig.ParsePattern(m.Settings[mirrorconfig.Topics])
+	if m.EarlierRules {
+		pattern = pattern.WithoutSystemNames()
+	}
+	return pattern, err
+}
+
 // Has reports whether the description has a topic.
 func (m *Mirror) Has(topic string) bool { return m.stateOf(topic) != mirrorconfig.NoState }
 
@@ -78,6 +89,7 @@ func (m *Mirror) Diagnosis() diagnose.Mirror {
 		m.unfinishedPromotions(),
 		m.GroupProblems(),
 		m.ACLProblems(),
+		m.ACLsLeftPaused(),
 		m.DeletedBeforeCopy(), // the source has deleted records before they were copied
 		m.NotSearching(),      // the mirror no longer looks for new topics
 	)

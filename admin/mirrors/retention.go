@@ -8,7 +8,16 @@ import (
 // OwnRetention reports whether the mirror's topics delete records by their own retention settings. Otherwise they delete
 // the records below the log start offset of the source, the cluster that the mirror copies.
 func (m *Mirror) OwnRetention() bool {
-	return mirrorconfig.HasOwnRetention(m.Settings, mirrorconfig.ConfigPrefix)
+	return mirrorconfig.SetsRetention(m.Settings, mirrorconfig.ConfigPrefix) && !m.EarlierRules
+}
+
+// RulesRemark says that the mirror keeps the rules of an earlier release, or returns "".
+func (m *Mirror) RulesRemark() string {
+	if !m.EarlierRules {
+		return ""
+	}
+	return "Mirror " + m.Name + " keeps the rules of an earlier release: " + mirrorconfig.EarlierRulesText + ". " +
+		"To end that, run gracchus config alter broker --default --delete-config " + mirrorconfig.Note(m.Name, mirrorconfig.RulesNote)
 }
 
 // Expired returns the partitions in which the mirror's own retention has deleted records that the source still has. Obstacles is

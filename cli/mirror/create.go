@@ -37,6 +37,8 @@ type creation struct {
 	name     string
 	pattern  mirrorconfig.Pattern
 	settings map[string]string
+
+	earlierRules bool // the mirror exists, and keeps the rules of an earlier release
 }
 
 func createCommand(c *connect.Flags) *cobra.Command {
@@ -136,6 +138,16 @@ func (n *creation) store(ctx context.Context, cl *kgo.Client) error {
 	if int(n.replicas) > brokers {
 		return fmt.Errorf("--replication-factor is %d, but this cluster has %s", n.replicas, text.Count(brokers, "running broker"))
 	}
+	old, err := mirrors.Find(ctx, cl, n.name)
+	if errors.Is(err, mirrors.ErrNotFound) {
+		old = &mirrors.Mirror{}
+	} else if err != nil {
+		return err
+	}
+	n.earlierRules = old.EarlierRules
+	if n.earlierRules {
+		n.pattern = n.pattern.WithoutSystemNames()
+	}
 	matching := slices.DeleteFunc(slices.Clone(source.Topics), func(name string) bool { return !n.pattern.MatchesTopic(name) })
 	if len(matching) == 0 {
 		return exit.Errorf(exit.NotFound,
@@ -143,18 +155,19 @@ func (n *creation) store(ctx context.Context, cl *kgo.Client) error {
 			text.ShellWord(n.topics), n.name, cmp.Or(text.List(source.Topics, maxListedNames), "no topic"))
 	}
 	n.settings[mirrorconfig.ClusterID] = source.ClusterID
-	old, err := mirrors.Find(ctx, cl, n.name)
-	if errors.Is(err, mirrors.ErrNotFound) {
-		old = &mirrors.Mirror{}
-	} else if err != nil {
-		return err
-	}
 	if !maps.Equal(old.Settings, n.settings) {
 		if err := n.checkAndAsk(ctx, cl, old, matching, source.Related); err != nil {
 			return err
 		}
 	}
-	return mirrors.Store(ctx, cl, n.name, old.Settings, n.settings)
+	if err := mirrors.Store(ctx, cl, n.name, old.Settings, n.settings); err != nil {
+		return err
+	}
+	if old.ACLs.PausedMirror == n.name && !n.acls {
+		warn(n.cmd, "without --acls, the mirror does not copy ACLs again")
+		return mirrors.ForgetPausedACLs(ctx, cl, n.name)
+	}
+	return nil
 }
 
 // checkAndAsk refuses a mirror that cannot work, and asks the user before the command replaces settings, removes ACLs or leaves
@@ -194,6 +207,7 @@ func (n *creation) checkAndAsk(ctx context.Context, cl *kgo.Client, old *mirrors
 		return exit.Errorf(exit.Exists, "all matching topics exist here already: %s; they have other ids than the source's, "+
 			"so delete them first", text.List(conflicts, maxListedNames))
 	}
+	conflicts = slices.DeleteFunc(conflicts, mirrorconfig.IsSystemName) // the mirror skips these, and awaitStart names them
 	if len(conflicts) > 0 {
 		questions = append(questions, fmt.Sprintf("These topics exist here, and will not be copied: %s.",
 			text.List(conflicts, maxListedNames)))
@@ -209,5 +223,5 @@ func (n *creation) checkAndAsk(ctx context.Context, cl *kgo.Client, old *mirrors
 
 // ownRetention reports whether --config gives the copies their own retention, so that they keep what the source deletes.
 func (n *creation) ownRetention() bool {
-	return mirrorconfig.HasOwnRetention(n.settings, mirrorconfig.ConfigPrefix)
+	return mirrorconfig.SetsRetention(n.settings, mirrorconfig.ConfigPrefix) && !n.earlierRules
 }

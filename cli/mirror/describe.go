@@ -31,6 +31,7 @@ type describedMirror struct {
 	TopicProblems []describedProblem   `json:"topicProblems"`
 	Groups        []describedGroup     `json:"groups"`
 	QueuesHidden  bool                 `json:"queuesHidden"` // the source does not list queues that never had a worker
+	ACLsPaused    bool                 `json:"aclsPaused"`   // a switch has turned the copy of ACLs off
 }
 
 // describedProgress has null for what is unknown.
@@ -109,7 +110,7 @@ func findMirrors(ctx context.Context, cl *kgo.Client, names []string) ([]*mirror
 
 // describe converts a mirror for the output. output.Known turns a negative number, which means unknown, into nil.
 func describe(m *mirrors.Mirror) describedMirror {
-	errs := slices.Concat(m.Errors, m.GroupErrors, m.ACLProblems().Lines())
+	errs := slices.Concat(m.Errors, m.GroupErrors, m.ACLProblems().Lines(), m.ACLsLeftPaused().Lines())
 	d := describedMirror{ // the lists start empty, so that the JSON has [] instead of null
 		Name:          m.Name,
 		Settings:      m.Settings,
@@ -118,6 +119,7 @@ func describe(m *mirrors.Mirror) describedMirror {
 		TopicProblems: []describedProblem{},
 		Groups:        []describedGroup{},
 		QueuesHidden:  m.QueuesHidden,
+		ACLsPaused:    m.ACLs.PausedMirror != "",
 	}
 	sum := m.Progress()
 	d.Progress = describedProgress{
@@ -172,8 +174,10 @@ func printMirrors(cmd *cobra.Command, all []*mirrors.Mirror, described []describ
 	}
 	for _, m := range all {
 		fmt.Fprintf(cmd.ErrOrStderr(), "\n%s\n", output.Printable(fmt.Sprintf("Mirror %s has %s.", m.Name, formatSettings(m.Settings))))
-		if progress := m.Progress().String(); progress != "" {
-			fmt.Fprintln(cmd.ErrOrStderr(), progress)
+		for _, line := range []string{m.RulesRemark(), m.ACLRemark(), m.Progress().String()} {
+			if line != "" {
+				fmt.Fprintln(cmd.ErrOrStderr(), output.Printable(line))
+			}
 		}
 		warn(cmd, m.Notes()...)
 	}

@@ -32,7 +32,10 @@ cluster, first run "gracchus mirror create".
 
 After a fail-over, this cluster can have records that the source lacks. The command then
 shows their offsets and exits with 1, so that you can save them. --discard deletes them,
-and sets groups back to the fork. That needs all replicas, and groups without members.`,
+and sets groups back to the fork. That needs all replicas, and groups without members.
+
+If a switch has paused the copy of ACLs, the command turns it on again as soon as no topic
+of the source is promoted here. It lists the ACLs that this would remove, and asks.`,
 		Example: `  gracchus mirror follow new
   gracchus mirror follow new --topics orders --discard`,
 	}, "take the topics that match this `pattern` (default all of the mirror)",
@@ -56,7 +59,9 @@ func (f following) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f.warnOfStoppedCopying(plan)
+	if !plan.Searches { // after a switch of all topics, the mirror no longer searches the source for new topics to copy
+		warn(f.cmd, mirrors.SearchEndedMessage)
+	}
 	if err := f.checkAndAsk(plan); err != nil {
 		return err
 	}
@@ -70,23 +75,13 @@ func (f following) run(ctx context.Context) error {
 	if err != nil {
 		return failure(f.cmd, "the topics are closed, but not all follow yet, so repeat the command", err)
 	}
+	f.resumeACLs(ctx, m, plan)
 	obstacles := append(plan.Refused, m.Unresolved(forks)...)
 	if err := obstacles.Err(); err != nil {
 		return failure(f.cmd, "not all topics follow", err)
 	}
 	say(f.cmd, "mirror %s copies %s: %s", m.Name, text.Count(len(m.Topics), "topic"), text.List(m.Names(), maxListedNames))
 	return nil
-}
-
-// warnOfStoppedCopying warns if an earlier switch has turned off the search for new topics, or the copying of ACLs. Either warning
-// tells the user to repeat "mirror create", so one is enough.
-func (f following) warnOfStoppedCopying(plan *mirrors.FollowPlan) {
-	switch {
-	case !plan.Searches: // after a switch of all topics, the mirror no longer searches the source for new topics to copy
-		warn(f.cmd, mirrors.SearchEndedMessage)
-	case len(plan.Promoted) > 0: // after any switch, the mirror no longer copies ACLs
-		warn(f.cmd, "if the mirror had --acls before its switch, repeat gracchus mirror create")
-	}
 }
 
 // checkAndAsk asks the user before the command closes topics that take writes, or deletes records. It fails without a question if

@@ -70,6 +70,7 @@ func (b *BrokerConfigs) update(ctx context.Context, forAll bool, ops []Op,
 		if err := edit(stored, encrypted); err != nil {
 			return err
 		}
+		mirrorconfig.DropOutdatedNotes(before, stored)
 		forOneBroker := !forAll
 		err := b.Settings.ValidateDynamic(before, stored, forOneBroker)
 		if errors.Is(err, config.ErrNoSecret) {

@@ -49,6 +49,9 @@ func (m *Manager) CheckMirrors(ctx context.Context, before, after map[string]str
 	if before[mirrorconfig.OldProducerIDs] != after[mirrorconfig.OldProducerIDs] {
 		return fmt.Errorf("only the controller sets %s", mirrorconfig.OldProducerIDs)
 	}
+	if err := mirrorconfig.CheckNotes(before, after); err != nil {
+		return err
+	}
 	old := mirrorconfig.Parse(before)
 	next := mirrorconfig.Parse(after)
 	for _, name := range slices.Sorted(maps.Keys(next)) {
@@ -70,8 +73,8 @@ func (m *Manager) CheckMirrors(ctx context.Context, before, after map[string]str
 // settings for the copied topics, which replace the settings that these topics have in the source.
 func (m *Manager) checkMirror(ctx context.Context, old, next *mirrorconfig.Mirror) error {
 	sameErrAndConfig := old != nil && fmt.Sprint(old.Err) == fmt.Sprint(next.Err) && maps.Equal(old.Config, next.Config)
-	if sameErrAndConfig {
-		return nil // the checks below depend only on Err and Config, and an old mistake must not block other changes
+	if sameErrAndConfig && old.OwnRetention() == next.OwnRetention() {
+		return nil // the checks below depend on nothing else, and an old mistake must not block other changes
 	}
 	if next.Err != nil {
 		return next.Err

@@ -47,7 +47,12 @@ func Setting(mirror, key string) string { return Prefix + mirror + "." + key }
 
 // IsClusterSetting reports whether a broker's setting belongs to the mirrors of the whole cluster.
 func IsClusterSetting(name string) bool {
-	return strings.HasPrefix(name, Prefix) && name != SourcesDir && name != BytesPerSecond
+	return isDefinition(name) || IsNote(name) || name == OldProducerIDs
+}
+
+// isDefinition reports whether a broker's setting is a part of the definition of a mirror.
+func isDefinition(name string) bool {
+	return strings.HasPrefix(name, Prefix) && name != SourcesDir && name != BytesPerSecond && name != OldProducerIDs
 }
 
 // ClusterSettings returns the settings of all mirrors, or nil if there are none.
@@ -76,7 +81,14 @@ func CheckName(name string) error {
 }
 
 // Pattern selects topics or groups. The zero value selects none.
-type Pattern struct{ whole *regexp.Regexp }
+type Pattern struct {
+	whole            *regexp.Regexp
+	skipsSystemNames bool
+}
+
+// IsSystemName reports whether a name begins with two underscores. Brokers and tools such as monitors use such names for their
+// own topics and groups, often the same one in each cluster.
+func IsSystemName(name string) bool { return strings.HasPrefix(name, "__") }
 
 // ParsePattern compiles a regular expression for a whole name.
 func ParsePattern(text string) (p Pattern, err error) {
@@ -87,7 +99,18 @@ func ParsePattern(text string) (p Pattern, err error) {
 }
 
 // Matches reports whether the pattern selects a name.
-func (p Pattern) Matches(name string) bool { return p.whole != nil && p.whole.MatchString(name) }
+func (p Pattern) Matches(name string) bool {
+	if p.skipsSystemNames && IsSystemName(name) {
+		return false
+	}
+	return p.whole != nil && p.whole.MatchString(name)
+}
+
+// WithoutSystemNames returns a pattern that selects no name for which IsSystemName is true.
+func (p Pattern) WithoutSystemNames() Pattern {
+	p.skipsSystemNames = p.whole != nil // the zero value stays as it is
+	return p
+}
 
 // MatchesTopic is Matches, but it never selects the brokers' own topics.
 func (p Pattern) MatchesTopic(name string) bool { return !protocol.IsOwnTopic(name) && p.Matches(name) }
@@ -102,13 +125,16 @@ type Mirror struct {
 	ReplicationFactor int16             // −1: the brokers' default
 	Config            map[string]string // topic settings that override the source's values
 	Err               error             // why the definition cannot be used
+
+	EarlierRules bool // see RulesNote; Topics and Groups obey it
+	ACLsPaused   bool // see ACLsNote
 }
 
 // Parse returns the mirrors in the dynamic configuration for all brokers, by name.
 func Parse(settings map[string]string) map[string]*Mirror {
 	mirrors := map[string]*Mirror{}
 	for _, setting := range slices.Sorted(maps.Keys(settings)) {
-		if !IsClusterSetting(setting) || setting == OldProducerIDs { // these belong to no single mirror
+		if !isDefinition(setting) {
 			continue
 		}
 		name, key, _ := strings.Cut(strings.TrimPrefix(setting, Prefix), ".")
@@ -123,6 +149,7 @@ func Parse(settings map[string]string) map[string]*Mirror {
 		}
 	}
 	for name, m := range mirrors {
+		m.applyNotes(settings)
 		if m.Err == nil && m.ClusterID == "" {
 			m.Err = fmt.Errorf("%s is missing: use gracchus mirror create", Setting(name, ClusterID))
 		}
@@ -177,15 +204,15 @@ var ErrNoAuthorizer = errors.New("this cluster has no authorizer; set authorizer
 // RetentionSettings returns the settings of topics that give a mirror a retention of its own.
 func RetentionSettings() []string { return []string{"retention.ms", "retention.bytes"} }
 
-// HasOwnRetention reports whether the topics of a mirror delete records by their own retention, and
-// not by the source's log start offset. That is so if the mirror gives them retention.ms or retention.bytes.
+// SetsRetention reports whether a mirror gives its topics retention.ms or retention.bytes.
 // keyPrefix is what precedes these names in the keys of settings, such as "gracchus.mirror.<name>.config.".
-func HasOwnRetention(settings map[string]string, keyPrefix string) bool {
+func SetsRetention(settings map[string]string, keyPrefix string) bool {
 	return slices.ContainsFunc(RetentionSettings(), func(name string) bool {
 		_, set := settings[keyPrefix+name]
 		return set
 	})
 }
 
-// OwnRetention reports whether this mirror gives its topics retention.ms or retention.bytes. See HasOwnRetention.
-func (m *Mirror) OwnRetention() bool { return HasOwnRetention(m.Config, "") }
+// OwnRetention reports whether the topics of this mirror delete records by their own retention, and not by the source's log
+// start offset.
+func (m *Mirror) OwnRetention() bool { return SetsRetention(m.Config, "") && !m.EarlierRules }

@@ -12,4 +12,5 @@ type ACLPreview struct {
 	Error       string   `json:"error,omitempty"`       // why there is no preview
 	Removed     []string `json:"removed,omitempty"`     // ACLs of this cluster that the copy would delete
 	Restricting []string `json:"restricting,omitempty"` // new ACLs that may take rights from brokers and operators
+	AddsFence   bool     `json:"addsFence,omitempty"`   // a new ACL denies all users Write on a topic, as the fence of a switch does
 }

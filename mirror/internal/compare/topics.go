@@ -80,6 +80,8 @@ func Topics(m *mirrorconfig.Mirror, there map[string]Original, here map[string]L
 		case exists && own.ID == original.ID && !own.ID.IsZero():
 			p.Report(name, source.Stop(mirrorstatus.Conflict, "the topic exists here with the same id, and does not follow yet; "+
 				"run gracchus mirror follow %s", m.Name))
+		case exists && mirrorconfig.IsSystemName(name): // not a conflict, which would hold up a promotion
+			p.Report(name, source.Stop(mirrorstatus.Skipped, "this cluster has its own topic of this name; to copy the source's, delete it"))
 		case exists:
 			p.Report(name, source.Stop(mirrorstatus.Conflict, "a topic of this name exists here, and stays as it is; "+
 				"to copy the source's, delete it"))
