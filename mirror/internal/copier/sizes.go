@@ -22,7 +22,7 @@ const (
 	responsesPerQuota = 20
 	// longestResponse is how long a response should take. Its records can be appended only when all of it has arrived.
 	longestResponse = 5 * time.Second
-	// calmTime is how long the sizes must have worked before they grow again.
+	// calmTime is how long the sizes must have worked after a throttle or a miss before they grow again.
 	calmTime = 10 * time.Second
 	// shortCalmTime replaces calmTime while the total size is below consumerBytes. Otherwise a short outage of the source's
 	// tiered storage would slow the copy for a long time.
@@ -33,7 +33,7 @@ const (
 type sizes struct {
 	total, partition int64 // the MaxBytes of a request, and of each partition in it
 
-	calmSince time.Time // when the sizes last had to shrink; after a throttled response, the end of its pause
+	calmSince time.Time // the time of the last miss, or the end of the pause after the last throttled response
 
 	// The bytes that have come in this quotaWindow, and in the one before it.
 	windowStart    time.Time
@@ -72,8 +72,8 @@ func (s *sizes) onMiss(now time.Time, askedBytes int64, partitions int) {
 	s.setTotal(largestPossible / 2)
 }
 
-// onSuccess adapts the sizes after a response that was neither throttled nor a miss. They shrink if it took too long, and grow
-// if they have worked for a while.
+// onSuccess adapts the sizes after a response that was neither throttled nor a miss. They shrink if it took too long. The
+// cause may be a short outage and not a slow link. So they grow with each quick response, unless a throttle or a miss was recent.
 func (s *sizes) onSuccess(now time.Time, bytes int64, took time.Duration) {
 	calmNeeded := calmTime
 	if s.total < consumerBytes {
@@ -81,9 +81,9 @@ func (s *sizes) onSuccess(now time.Time, bytes int64, took time.Duration) {
 	}
 	switch {
 	case took > longestResponse && bytes > minFetchBytes:
-		s.calmSince = now
 		bytesInTime := int64(float64(bytes) * longestResponse.Seconds() / took.Seconds()) // what arrives in longestResponse at this rate
 		s.setTotal(min(s.total, bytesInTime))
+	case took > longestResponse/2: // twice the size would take too long
 	case now.Sub(s.calmSince) < calmNeeded: // too early to grow
 	case s.total < responseBytes:
 		s.setTotal(2 * s.total)
