@@ -9,13 +9,10 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
-	"github.com/gracchus-mq/gracchus/internal/sys/budget"
-	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 	"github.com/gracchus-mq/gracchus/replica"
-	"github.com/gracchus-mq/gracchus/security/quota"
 )
 
 const (
@@ -24,21 +21,6 @@ const (
 	// gatherTime lets partitions that arrive one by one share their requests.
 	gatherTime = 20 * time.Millisecond
 )
-
-// Limits are shared by all copiers of a broker.
-type Limits struct {
-	MemoryBytes int64              // for all responses; one batch may exceed a fetcher's share
-	Rate        *quota.Replication // limits the copied bytes per second
-	Producers   *pacing.Producers  // says whether this broker has active producers, for which the fetchers pause
-
-	running   atomic.Int64     // the number of running fetchers
-	shortages budget.Shortages // counts the responses that MemoryBytes has limited
-}
-
-// Usage reports the usage of MemoryBytes. Each running fetcher counts with the largest response that it may ask for.
-func (l *Limits) Usage(name string) budget.Usage {
-	return l.shortages.Usage(name, l.MemoryBytes, min(l.running.Load()*responseBytes, l.MemoryBytes))
-}
 
 // Copier copies the partitions of one mirror from the source cluster. It hands each partition to the fetcher for its leader there.
 // After any error the fetcher gives the partition back, and the Copier assigns it again after a pause. It is safe for concurrent use.

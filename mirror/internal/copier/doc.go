@@ -5,8 +5,8 @@
 // after a pause. This one path handles a lost connection, a new leader and a stopped partition alike.
 //
 // A fetcher adapts the size of its fetches (sizes.go). Partitions that the source reads from tiered storage move to a second,
-// "slow" fetcher (slow.go). Responses that name topics without their ids get an extra check (identity.go). The Copier also
-// detects partitions that make no progress (stall.go).
+// "slow" fetcher (slow.go). The backlog of a distant source comes over several connections (read_ahead.go). Responses that name
+// topics without their ids get an extra check (identity.go). The Copier also detects partitions that make no progress (stall.go).
 //
 // Two findings stop a partition. It is "diverged" if its log differs from the source's. It is "stale" if the source's
 // compaction has removed tombstones or markers before they were copied. A gap in the offsets can raise a "doubt", the suspicion

@@ -16,7 +16,7 @@ import (
 
 const (
 	maxWait = 500 * time.Millisecond // how long the source may hold a fetch while it has no records
-	// followerWait replaces maxWait while a partition waits for its followers.
+	// followerWait replaces maxWait while a partition waits for its followers, or for its ranges.
 	followerWait = 10 * time.Millisecond
 	// minIdleInterval is the least time between fetches without records, so that a source which responds at once causes no busy loop.
 	minIdleInterval = 100 * time.Millisecond
@@ -38,7 +38,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	a := attempt{beganAt: f.activity.begin(awaitsResponse), tickBefore: f.serveClock} // begin returns the current time
 	// Three things limit the size of the response: this fetcher's share of the memory, the rate limit of mirrors, and f.sizes,
 	// which shrink while the source fails to serve large fetches.
-	memoryShare := min(max(f.copier.MemoryBytes/f.copier.running.Load(), minFetchBytes), responseBytes)
+	memoryShare := f.copier.sessionMemory()
 	maxBytes, rateWait := f.copier.Rate.Next(a.beganAt, minFetchBytes, memoryShare)
 	if rateWait > 0 {
 		f.activity.setLastObstacle(awaitsRate) // for reports on why a partition makes no progress
@@ -47,7 +47,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 		return async.Sleep(ctx, min(max(rateWait, followerWait), maxWait))
 	}
 	a.maxWait = maxWait
-	if len(f.paused) > 0 { // these partitions wait for their followers here, and can rejoin only between fetches
+	if len(f.paused) > 0 || f.ahead.turn != nil { // the partitions outside of the session can go on only between fetches
 		a.maxWait = followerWait
 	}
 	a.askedBytes = min(maxBytes, f.sizes.total)
@@ -72,9 +72,18 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	if memoryShare < responseBytes && replica.FillsMemoryShare(resp, memoryShare) {
 		f.copier.shortages.CountRefusal() // a metric: more memory would have allowed a larger response
 	}
-	bytes := f.apply(ctx, resp) // appends the records
+	bytes, largest := f.apply(ctx, resp) // appends the records
 	f.sizes.addReceived(time.Now(), bytes)
-	return f.prepareNextFetch(ctx, a, bytes, throttleOf(resp))
+	throttle := throttleOf(resp)
+	if throttle > 0 {
+		f.ahead.holdFor(throttle + quotaWindow) // more connections would share the same quota
+	}
+	if f.ahead.turn != nil {
+		f.ahead.trial.bytes += bytes
+	} else if largest != nil {
+		f.considerReadAhead(ctx, largest, float64(bytes)/time.Since(a.beganAt).Seconds())
+	}
+	return f.prepareNextFetch(ctx, a, bytes, throttle)
 }
 
 // throttleOf returns the pause that the source's quota demands.

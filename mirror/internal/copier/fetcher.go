@@ -12,18 +12,19 @@ import (
 )
 
 // A fetcher reads from one broker of a mirror's source cluster, as a consumer does, and appends the records to the logs here.
-// Its loop is the method copy. Each of its partitions is in one of three places:
+// Its loop is the method copy. Each of its partitions is in one of four places:
 //
 //   - inbox: the Copier has assigned the partition, but the fetcher has not yet compared its log with the source's.
 //   - session: the partition is a member of the fetch session (KIP-227), and is being fetched.
 //   - paused: the copy has run too far ahead of the followers here, and waits so that they do not drop out of the ISR.
+//   - ahead: the partition has a backlog at a distant source, and is fetched over further connections (read_ahead.go).
 //
 // A source broker responds slowly for partitions that it must read from tiered storage. These get a second, "slow" fetcher
 // (slow.go). The Copier owns all fetchers of the mirror.
 
 const sweepInterval = time.Second
 
-// fetcher copies the partitions that one broker of the source leads, over one connection. It gives a partition back to its
+// fetcher copies the partitions that one broker of the source leads. It gives a partition back to its
 // Copier after any error, and ends when it has none.
 type fetcher struct {
 	copier *Copier
@@ -39,6 +40,7 @@ type fetcher struct {
 	conn    *source.Conn
 	session *session
 	paused  []*Partition // partitions that wait for their followers
+	ahead   readAhead
 	sweptAt time.Time
 	pacer   pacing.Pacer // pauses the copy in favour of this broker's producers
 	sizes   sizes        // how many bytes a fetch asks for; they shrink while the source sends no records
@@ -67,18 +69,19 @@ func (f *fetcher) run(ctx context.Context) {
 	f.conn, err = f.copier.source.Connect(ctx, f.address, func(bytes int) { f.giveWay(ctx, bytes) })
 	if err == nil {
 		defer f.conn.Close()
+		defer f.closeExtra()
 		err = f.copy(ctx)
 	}
 	if err != nil && ctx.Err() == nil {
 		inbox := f.copier.retire(f)
-		f.copier.giveBack(err, slices.Concat(inbox, f.paused, f.session.list())...)
+		f.copier.giveBack(err, slices.Concat(inbox, f.paused, f.ahead.partitions(), f.session.list())...)
 	}
 }
 
 // copy works until no partition is left, or the connection fails.
 func (f *fetcher) copy(ctx context.Context) error {
 	for {
-		idle := len(f.session.members)+len(f.paused) == 0
+		idle := len(f.session.members)+len(f.paused) == 0 && f.ahead.turn == nil
 		added, hasWork := f.copier.takeInbox(f, idle)
 		if !hasWork {
 			return nil
@@ -87,6 +90,7 @@ func (f *fetcher) copy(ctx context.Context) error {
 			return err
 		}
 		f.resumePaused()
+		f.readAhead(ctx)
 		f.sweep()
 		if err := f.review(ctx); err != nil {
 			return err
@@ -119,21 +123,30 @@ func (f *fetcher) sweep() {
 	}
 	f.sweptAt = time.Now()
 	for _, p := range f.session.members {
-		switch {
+		switch outdated := p.checkSourceMetadata(); {
 		case p.closed.Load():
 			f.session.remove(p)
-		case p.newestEpoch.Load() > p.sourceEpoch: // the fetch may not show this, because a cut-off broker still believes that it leads
-			f.drop(p, errors.New("the partition has a new leader at the source"))
-		case p.replaced.Load():
-			// The source has deleted the topic and created it again. A fetch by name does not show this while the new topic has the
-			// same end offset as the old one.
-			f.drop(p, errors.New("the source has named another id of the topic"))
+		case outdated != nil:
+			f.drop(p, outdated)
 		case p.sourceStart > 0:
 			if err := p.raiseLogStart(); err != nil {
 				f.drop(p, err)
 			}
 		}
 	}
+}
+
+// checkSourceMetadata returns an error if the Copier's latest metadata shows that the partition fetches from an outdated log.
+func (p *Partition) checkSourceMetadata() error {
+	switch {
+	case p.newestEpoch.Load() > p.sourceEpoch: // the fetch may not show this, because a cut-off broker still believes that it leads
+		return errors.New("the partition has a new leader at the source")
+	case p.replaced.Load():
+		// The source has deleted the topic and created it again. A fetch by name does not show this while the new topic has the
+		// same end offset as the old one.
+		return errors.New("the source has named another id of the topic")
+	}
+	return nil
 }
 
 // drop removes a partition from the session after an error, and gives it back to the Copier.
@@ -160,7 +173,4 @@ func (f *fetcher) markServed(p *Partition) {
 	f.activity.recordDelivery()
 }
 
-// giveWay counts bytes that were received or appended, and pauses for this broker's producers.
-func (f *fetcher) giveWay(ctx context.Context, bytes int) {
-	f.pacer.GiveWay(ctx, f.copier.Producers, &pacing.Transfer, pacing.Work{Bytes: bytes})
-}
+func (f *fetcher) giveWay(ctx context.Context, bytes int) { f.copier.giveWay(ctx, &f.pacer, bytes) }

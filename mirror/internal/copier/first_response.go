@@ -38,6 +38,24 @@ func (f *fetcher) align(part *responsePart) ([]byte, error) {
 	return part.RecordBatches, nil
 }
 
+// expectLastBatch makes the next fetch ask for the last batch here again, so that align compares it.
+func (p *Partition) expectLastBatch() error {
+	log, err := p.leadership.Log()
+	if err != nil {
+		return err
+	}
+	own, err := tailAt(log, log.EndOffset())
+	if err != nil {
+		return err
+	}
+	if own.last == nil {
+		return errors.New("the log has no last batch to compare")
+	}
+	p.expectedHeader = own.last
+	p.fetchOffset = own.end - 1
+	return nil
+}
+
 // skipExpected compares the first fetched batch with the last batch of the log here. It returns the batches that are new.
 func (p *Partition) skipExpected(log *commitlog.Log, records []byte) ([]byte, error) {
 	first, rest, err := record.NextEntry(records)

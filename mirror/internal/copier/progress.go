@@ -41,7 +41,8 @@ func (p *progress) lastCaughtUpAt() time.Time {
 }
 
 // recordFetch records the partition's part of a successful fetch, and returns the previous state. nextOffset is the offset of the
-// next fetch. fetcherSuccessAt is where the fetcher keeps the time of its last successful fetch.
+// next fetch. fetcherSuccessAt is where the fetcher keeps the time of its last successful fetch. With nil, the partition
+// does not count as caught up.
 func (p *progress) recordFetch(part *responsePart, nextOffset int64, fetcherSuccessAt *atomic.Pointer[time.Time]) (was mirrorstatus.State) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -49,7 +50,7 @@ func (p *progress) recordFetch(part *responsePart, nextOffset int64, fetcherSucc
 	p.state = mirrorstatus.Following
 	p.reason = ""
 	p.sourceEnd = part.HighWatermark
-	if nextOffset < part.HighWatermark {
+	if nextOffset < part.HighWatermark || fetcherSuccessAt == nil {
 		p.caughtUp.end()
 	} else {
 		p.caughtUp.begin(fetcherSuccessAt)

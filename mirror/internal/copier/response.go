@@ -32,8 +32,9 @@ func (part *responsePart) hasAdvanced() bool {
 	return part.partition.fetchOffset != part.requestedOffset
 }
 
-// apply appends the records of a response, and returns the bytes of the partitions that have advanced.
-func (f *fetcher) apply(ctx context.Context, resp *kmsg.FetchResponse) (bytes int64) {
+// apply appends the records of a response, and returns the bytes of the partitions that have advanced. largest is the part
+// of these with the most bytes, or nil.
+func (f *fetcher) apply(ctx context.Context, resp *kmsg.FetchResponse) (bytes int64, largest *responsePart) {
 	all := f.partsOf(resp)
 	if f.conn.FetchesByName() {
 		all = f.dropRecreatedTopics(ctx, all) // without topic ids, the records could be from a new topic with the same name
@@ -45,10 +46,13 @@ func (f *fetcher) apply(ctx context.Context, resp *kmsg.FetchResponse) (bytes in
 		if part.hasAdvanced() {
 			bytes += int64(len(part.RecordBatches))
 			f.markServed(part.partition) // a new session will list it after the partitions that have waited longer for records
+			if largest == nil || len(part.RecordBatches) > len(largest.RecordBatches) {
+				largest = part
+			}
 		}
 		f.planNextFetch(part)
 	}
-	return bytes
+	return bytes, largest
 }
 
 // partsOf returns the parts that can be applied, at most one for each partition. A partition with an error is dropped

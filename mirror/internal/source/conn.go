@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"slices"
 	"time"
@@ -49,6 +50,8 @@ type Conn struct {
 	address  string
 	wire     peer.FetchConn
 	versions map[kmsg.Key]int16 // the version in which each request is sent
+
+	roundTrip time.Duration // the shortest so far
 }
 
 // Connect connects to a broker of the source. After each read from the socket, the callback "received" gets the number of bytes.
@@ -72,6 +75,8 @@ func (c Config) Connect(ctx context.Context, address string, received func(bytes
 		cfg:     c,
 		address: address,
 		wire:    peer.FetchConn{ClientID: dialCfg.ClientID(), Timeout: silenceTimeout, MaxResponse: maxResponse},
+
+		roundTrip: math.MaxInt64,
 	}
 	conn.wire.Open(nc)
 	if err := conn.negotiate(ctx); err != nil {
@@ -120,6 +125,9 @@ func (c *Conn) negotiate(ctx context.Context) error {
 
 // Close closes the connection.
 func (c *Conn) Close() { c.wire.Close() }
+
+// RoundTrip returns the shortest time that a response has taken. It shows how distant the broker is.
+func (c *Conn) RoundTrip() time.Duration { return c.roundTrip }
 
 // Metadata describes these topics. It fails if the broker belongs to another cluster.
 func (c *Conn) Metadata(ctx context.Context, topics []string) (*Metadata, error) {
@@ -197,12 +205,14 @@ func (c *Conn) send(ctx context.Context, req kmsg.Request) (kmsg.Response, error
 	}
 	req.SetVersion(c.versions[kmsg.Key(req.Key())])
 	resp := req.ResponseKind()
+	began := time.Now()
 	err := c.wire.Reauthenticate(ctx)
 	if err == nil {
 		const extraTime = 0 // pacedConn sets the read deadline itself
 		err = c.wire.RoundTrip(ctx, req, resp, extraTime)
 	}
 	if err == nil {
+		c.roundTrip = min(c.roundTrip, time.Since(began))
 		return resp, nil
 	}
 	c.Close()
