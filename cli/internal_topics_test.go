@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/moves"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
@@ -139,7 +140,8 @@ func (c *growingCluster) beginTransaction() (commit func() error) {
 		c.t.Fatal(err)
 	}
 	return func() error {
-		req := &kmsg.EndTxnRequest{TransactionalID: "transaction", ProducerID: record.ProducerID, ProducerEpoch: record.ProducerEpoch, Commit: true}
+		req := &kmsg.EndTxnRequest{TransactionalID: "transaction", ProducerID: record.ProducerID, ProducerEpoch: record.ProducerEpoch}
+		req.Commit = true
 		return kerr.ErrorForCode(c.ask(req).(*kmsg.EndTxnResponse).ErrorCode)
 	}
 }
@@ -219,6 +221,23 @@ func TestEmbeddedBrokerCreatesTopicsForItsCluster(t *testing.T) {
 			c.useCoordinators()
 			c.expectTopics(want)
 			c.expectDoctor(false)
+		})
+	}
+}
+
+func TestListOfRemoteSegmentsGrowsToo(t *testing.T) {
+	const chosen = "rlmm.config.remote.log.metadata.topic.replication.factor=1"
+	for property, want := range map[string]string{
+		"num.partitions=1": "Topic __remote_log_metadata has min.insync.replicas=2",
+		chosen:             "__remote_log_metadata will have only 1 replica, because a broker sets",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := beginWithOneBroker(t, property)
+			simulator.CreateTopic(t, c.client, protocol.RemoteMetadataTopic, 1, map[string]string{"min.insync.replicas": "1"})
+			c.growTo(3)
+			c.expectDoctor(true)
+			c.says(want, replicateInternalTopics)
+			c.expectDoctor(property == chosen)
 		})
 	}
 }

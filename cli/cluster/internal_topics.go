@@ -121,7 +121,7 @@ func planMinISR(
 			return nil, err
 		}
 		n, limitedBy := choices.MinInSync(topic, replicas[topic])
-		// No broker sets a value for a topic that inherits it, so the operator has.
+		// The brokers create such a topic without a value of its own. If it has one, the operator has set it.
 		isChosen := internaltopic.InheritsMinInSync(topic) && current.Source == kmsg.ConfigSourceDynamicTopicConfig
 		switch {
 		case current.Value >= internaltopic.MinInSync(replicas[topic]):
