@@ -45,18 +45,18 @@ type Client struct {
 
 // New returns a Client that uses zk, which need not be started yet.
 func New(zk *session.Client) *Client {
-	return newClient(tree{zk: zk}, new(atomic.Int64), new(topicJournal), maxFencedOps)
+	return newClient(tree{zk: zk}, new(atomic.Int64), new(topicJournals), maxFencedOps)
 }
 
-// newClient builds the parts. registered is the id of the last session in which this process registered its broker. journal lists
-// the topics that this process has recently created or deleted. Both outlast sessions, so InSession passes them on to its Client.
-func newClient(z tree, registered *atomic.Int64, journal *topicJournal, maxFencedOps int) *Client {
+// newClient builds the parts. registered is the id of the last session in which this process registered its broker. journals list
+// this process's recent writes of topics. Both outlast sessions, so InSession passes them on to its Client.
+func newClient(z tree, registered *atomic.Int64, journals *topicJournals, maxFencedOps int) *Client {
 	return &Client{
 		Cluster:         &Cluster{z},
 		Brokers:         &Brokers{z, registered},
 		Members:         &Members{z},
 		Election:        &Election{z},
-		Topics:          &Topics{z, journal},
+		Topics:          &Topics{z, journals},
 		Requests:        &Requests{z},
 		Configs:         &Configs{tree: z},
 		ACLs:            &ACLs{z},
@@ -70,13 +70,13 @@ func newClient(z tree, registered *atomic.Int64, journal *topicJournal, maxFence
 
 // InSession returns a Client that works in one session only.
 func (c *Client) InSession(id session.ID) *Client {
-	return newClient(c.tree.inSession(id), c.Brokers.registered, c.Topics.journal, c.maxFencedOps)
+	return newClient(c.tree.inSession(id), c.Brokers.registered, c.Topics.journals, c.maxFencedOps)
 }
 
 // Fenced returns the writer for a controller. claim identifies the election that it has won, and the session to use.
 func (c *Client) Fenced(claim Claim) *Fenced {
 	z := c.tree.inSession(claim.Session)
-	return &Fenced{tree: z, claim: claim, maxOps: c.maxFencedOps, topics: Topics{z, c.Topics.journal}}
+	return &Fenced{tree: z, claim: claim, maxOps: c.maxFencedOps, topics: Topics{z, c.Topics.journals}}
 }
 
 // WriteSeparately gives each fenced write its own ZooKeeper transaction. With it, tests can interrupt

@@ -23,7 +23,9 @@ func (s *Topics) RequestDeletion(ctx context.Context, topic string) error {
 		return fmt.Errorf("delete topic %s: %w", topic, kerr.UnknownTopicOrPartition)
 	}
 	if err == nil {
+		done := s.journals.deletionRequests.creating(topic)
 		err = s.ensurePath(ctx, DeleteTopicPath(topic))
+		done()
 	}
 	if err != nil {
 		return fmt.Errorf("delete topic %s: %w", topic, err)
@@ -57,7 +59,11 @@ func (s *Topics) DeletionRequests(ctx context.Context, w *session.Watch) ([]stri
 // DropDeletionRequests removes requests without deleting the topics, as the controller.
 // It is for topics that do not exist, and for all topics if deletion is disabled.
 func (f *Fenced) DropDeletionRequests(ctx context.Context, topics []string) error {
-	if err := f.deleteAll(ctx, pathsBelow(DeleteTopicsPath, topics)); err != nil {
+	err := f.deleteAll(ctx, pathsBelow(DeleteTopicsPath, topics))
+	for _, topic := range topics {
+		f.topics.journals.deletionRequests.wrote(topic)
+	}
+	if err != nil {
 		return fmt.Errorf("drop requests to delete topics: %w", err)
 	}
 	return nil
@@ -71,9 +77,10 @@ func (f *Fenced) FinishTopicDeletion(ctx context.Context, topic string) error {
 	err := f.deleteTree(ctx, TopicPath(topic))
 	// The journal names the topics that this process has just created or deleted. When the list of topics changes, a reader checks
 	// these first, and often need not list all topics. Even a failed call may have deleted the topic, so add it in any case.
-	f.topics.journal.wrote(topic)
+	f.topics.journals.topics.wrote(topic)
 	if err == nil {
 		err = f.deleteAll(ctx, []string{TopicConfig(topic).Path(), DeleteTopicPath(topic)})
+		f.topics.journals.deletionRequests.wrote(topic)
 	}
 	if err != nil {
 		return fmt.Errorf("finish the deletion of topic %s: %w", topic, err)

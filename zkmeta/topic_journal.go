@@ -9,7 +9,13 @@ import (
 // topics. That happens at most once per journalSize writes.
 const journalSize = 4096
 
-// topicJournal lists the topics that this process has recently created or deleted. ZooKeeper's watch reports only that the
+// topicJournals has a journal for each znode whose children are named after topics.
+type topicJournals struct {
+	topics           topicJournal // for TopicsPath
+	deletionRequests topicJournal // for DeleteTopicsPath
+}
+
+// topicJournal lists the topics whose znodes this process has recently created or deleted. ZooKeeper's watch reports only that the
 // list of topics has changed. A reader, a [TopicList], checks the topics in the journal first. If they explain the change, it need
 // not list all topics. The journal is safe for concurrent use.
 type topicJournal struct {

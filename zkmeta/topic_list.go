@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"maps"
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// TopicList follows the names of the topics. One goroutine at a time may use it.
+// TopicList follows the names of all topics, or of those that are to be deleted. One goroutine at a time may use it.
 //
 // ZooKeeper does not tell which topics have changed, and listing all of them is costly. TopicList avoids that with two aids:
 //   - The Stat of the topics' parent node tells how many children were ever created and deleted (see childCount).
@@ -19,14 +21,24 @@ import (
 // costs the same however many there are. Otherwise it lists all topics. That happens after changes by other processes, and if
 // a topic has come and gone between two calls.
 type TopicList struct {
-	topics *Topics
-	names  map[string]bool // the topics at the last call of Next
-	count  childCount      // the counts of creations and deletions that names reflects
-	cursor int             // a position in the journal; names reflects all writes before it
+	tree    tree
+	parent  string          // the znode whose children are named after the topics
+	journal *topicJournal   // this process's writes of these children
+	names   map[string]bool // the topics at the last call of Next
+	count   childCount      // the counts of creations and deletions that names reflects
+	cursor  int             // a position in the journal; names reflects all writes before it
 }
 
 // NewList returns a reader whose first Next returns all topics.
-func (s *Topics) NewList() *TopicList { return &TopicList{topics: s} }
+func (s *Topics) NewList() *TopicList {
+	return &TopicList{tree: s.tree, parent: TopicsPath, journal: &s.journals.topics}
+}
+
+// NewDeletionRequestList returns a reader of the topics that are to be deleted. For this reader, a topic is created with its request,
+// and deleted with it.
+func (s *Topics) NewDeletionRequestList() *TopicList {
+	return &TopicList{tree: s.tree, parent: DeleteTopicsPath, journal: &s.journals.deletionRequests}
+}
 
 // TopicChanges is what a call of [TopicList.Next] has found. The names are sorted.
 type TopicChanges struct {
@@ -38,16 +50,19 @@ type TopicChanges struct {
 // Has reports whether a topic existed at the last call of Next.
 func (l *TopicList) Has(name string) bool { return l.names[name] }
 
+// Names yields the topics that existed at the last call of Next, in no order.
+func (l *TopicList) Names() iter.Seq[string] { return maps.Keys(l.names) }
+
 // Next returns the changes since its last successful call. w fires when a topic is created or deleted.
 func (l *TopicList) Next(ctx context.Context, w *session.Watch) (TopicChanges, error) {
-	cursor := l.topics.journal.end() // taken before the reads, so that the next call still sees a write that ends during them
+	cursor := l.journal.end() // taken before the reads, so that the next call still sees a write that ends during them
 	if changes, ok := l.readOwnChanges(ctx, w); ok {
 		l.cursor = cursor
 		return changes, nil
 	}
-	r, err := l.topics.doOne(ctx, session.Children(TopicsPath, w))
+	r, err := l.tree.doOne(ctx, session.Children(l.parent, w))
 	if err != nil && !errors.Is(err, session.ErrNoNode) { // without the parent node, there are no topics
-		return TopicChanges{}, fmt.Errorf("list the topics: %w", err)
+		return TopicChanges{}, fmt.Errorf("list the topics in %s: %w", l.parent, err)
 	}
 	l.names = make(map[string]bool, len(r.Children))
 	l.count = countChildren(r.Stat)
@@ -65,7 +80,7 @@ func (l *TopicList) readOwnChanges(ctx context.Context, w *session.Watch) (chang
 	if len(l.names) <= shortList { // listing so few topics costs no more than the reads below
 		return changes, false
 	}
-	stat, err := l.topics.zk.ChildStat(ctx, l.topics.session, TopicsPath, w)
+	stat, err := l.tree.zk.ChildStat(ctx, l.tree.session, l.parent, w)
 	if err != nil {
 		return changes, false
 	}
@@ -78,13 +93,13 @@ func (l *TopicList) readOwnChanges(ctx context.Context, w *session.Watch) (chang
 		return changes, true
 	}
 	created, deleted := count.changesSince(l.count)
-	journaled := l.topics.journal.from(l.cursor)
+	journaled := l.journal.from(l.cursor)
 	if deleted == 0 {
 		journaled = slices.DeleteFunc(journaled, l.Has) // without a deletion, the known topics still exist and need not be read
 	}
 	// Read the topics without a watch. isNewChild checks that a new topic was created between the readings of l.count and count.
 	// A topic that was created later is left to the next call.
-	for i, r := range l.topics.getAll(ctx, pathsBelow(TopicsPath, journaled), nil) {
+	for i, r := range l.tree.getAll(ctx, pathsBelow(l.parent, journaled), nil) {
 		name := journaled[i]
 		switch {
 		case r.Err == nil && !l.Has(name) && count.isNewChild(l.count, r.Stat):

@@ -16,7 +16,7 @@ import (
 // [Fenced].
 type Topics struct {
 	tree
-	journal *topicJournal // the topics that this process has recently created or deleted; shared by all copies of Topics
+	journals *topicJournals // shared by all copies of Topics
 }
 
 // List lists the topics, sorted. w fires when a topic is created or deleted.

@@ -20,6 +20,8 @@ type deleter struct {
 	writer  *stateWriter // changes partition states in ZooKeeper
 	mover   *mover       // runs reassignments, which are called moves
 	topics  *topicReader // follows the znodes of topics
+	// requests follows /admin/delete_topics. It reads only what has changed, because thousands of requests may wait for a broker.
+	requests *zkmeta.TopicList
 
 	// due holds the deletions that have changed since the last call of resume. Only these are checked, because thousands of
 	// others may be waiting for a broker.
@@ -37,10 +39,17 @@ func (x *deleter) startRequested() error {
 // readRequests reads the requests in /admin/delete_topics and sets the watch. It creates a deletion for each new request. From then
 // on the partitions of these topics get no leader.
 func (x *deleter) readRequests() error {
-	names, err := x.zk.Topics.DeletionRequests(x.ctx, x.watch.deletions)
-	if err != nil {
+	if _, err := x.requests.Next(x.ctx, x.watch.deletions); err != nil {
 		return err
 	}
+	// An old request can lack a deletion too, for example if its topic's znode was unreadable.
+	var names []string
+	for name := range x.requests.Names() {
+		if x.st.deletions[name] == nil {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
 	enabled := x.cfg.Settings.Broker().Topics.DeleteEnable
 	var drop []string // the requests that are removed without being carried out
 	var toDelete []*topic
@@ -53,7 +62,7 @@ func (x *deleter) readRequests() error {
 			drop = append(drop, name)
 		case !known:
 			x.logger.Error("cannot read the znode of a topic that is to be deleted; the topic is not deleted", "topic", name)
-		case x.st.deletions[name] == nil:
+		default:
 			toDelete = append(toDelete, topic)
 		}
 	}

@@ -79,7 +79,10 @@ func newTerm(l *loop, claim zkmeta.Claim) *term {
 	t.isrs = isrChanger{shared: s}
 	t.mover = mover{shared: s, writer: &t.writer, creator: &t.creator, nextStepDone: make(chan struct{})}
 	t.topics = topicReader{shared: s, creator: &t.creator, list: s.zk.Topics.NewList(), unreadable: map[string]bool{}}
-	t.deleter = deleter{shared: s, writer: &t.writer, mover: &t.mover, topics: &t.topics, due: map[*deletion]bool{}}
+	t.deleter = deleter{
+		shared: s, writer: &t.writer, mover: &t.mover, topics: &t.topics,
+		requests: s.zk.Topics.NewDeletionRequestList(), due: map[*deletion]bool{},
+	}
 	t.repairer = linkRepairer{shared: s, writer: &t.writer}
 	// The long tasks are done in small portions. A task's function due reports whether it has work, and doPart does one portion.
 	// "Znode requests" are the reassignments that tools before Kafka 2.4 write to ZooKeeper.

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster/topics"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
 )
 
@@ -123,6 +125,49 @@ func TestCollisionsAmongMany(t *testing.T) {
 
 		if errs := l.createNamed("x.y", "x_y"); errs[0] != nil || !errors.Is(errs[1], kerr.InvalidTopicException) {
 			t.Errorf("two colliding names in one request: errors %v, want the first one to win", errs)
+		}
+	})
+}
+
+// Deleting a topic costs the same, however many deletions wait for a broker that is down.
+func TestCostOfDeletionBesideWaitingOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, stop := newTestCluster(t, zkserver.NewMemStore(), nil)
+		defer stop()
+		const waiting, measured = 500, 10
+		names := make([]string, waiting)
+		for i := range names {
+			names[i] = fmt.Sprint("on-the-lost-broker.", i)
+			onBroker2 := zkmeta.NewTopicAssignment(protocol.TopicID{1, byte(i >> 8), byte(i)}, [][]int32{{2}})
+			if err := l.zk.Topics.Create(l.ctx, names[i], onBroker2, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		cost := func(prefix string) int64 {
+			l.createNumbered(prefix, measured)
+			synctest.Wait()
+			return l.meter.Measure(func() {
+				for i := range measured {
+					if err := l.topics.Delete(l.ctx, []string{fmt.Sprint(prefix, i)}, time.Minute)[0]; err != nil {
+						t.Fatal(err)
+					}
+					synctest.Wait() // the controller finishes the deletion
+				}
+			}) / measured
+		}
+		alone := cost("a")
+		for _, name := range names {
+			if err := l.zk.Topics.RequestDeletion(l.ctx, name); err != nil {
+				t.Fatal(err)
+			}
+		}
+		beside := cost("b")
+		if left, err := l.zk.Topics.DeletionRequests(l.ctx, nil); len(left) != waiting {
+			t.Fatalf("%d deletions wait, want %d; the error is %v", len(left), waiting, err)
+		}
+		t.Logf("a deletion costs %d bytes from ZooKeeper alone, and %d beside %d others", alone, beside, waiting)
+		if beside > alone*5/4 {
+			t.Error("want about the same")
 		}
 	})
 }
