@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 )
 
-// countingLink passes connections on to a server, and counts the bytes that the server gets.
+// countingLink passes connections on to a server, and counts their bytes.
 type countingLink struct {
 	net.Listener
-	bytes atomic.Int64
+	toServer, fromServer byteCounter
 }
 
 func startCountingLink(to string) (*countingLink, error) {
@@ -31,14 +31,19 @@ func (l *countingLink) pass(client net.Conn, to string) {
 	}
 	defer server.Close()
 	go func() {
-		_, _ = io.Copy(client, server)
+		_, _ = io.Copy(client, io.TeeReader(server, &l.fromServer))
 		client.Close()
 	}()
-	_, _ = io.Copy(server, io.TeeReader(client, l))
+	_, _ = io.Copy(server, io.TeeReader(client, &l.toServer))
 }
 
-func (l *countingLink) Write(p []byte) (int, error) {
-	l.bytes.Add(int64(len(p)))
+func (l *countingLink) inBothDirections() int64 { return l.toServer.Load() + l.fromServer.Load() }
+
+// byteCounter counts the bytes that are written to it.
+type byteCounter struct{ atomic.Int64 }
+
+func (c *byteCounter) Write(p []byte) (int, error) {
+	c.Add(int64(len(p)))
 	return len(p), nil
 }
 

@@ -20,6 +20,7 @@ type largeSizes struct {
 	groups     int
 	acls       int
 	backedUp   int // znodes
+	deletions  int // that wait for brokers
 	fewer      int // divides the clients, partitions and offsets of the loads beside a producer
 	// varied also measures a tenth of these sizes, five times the partitions on light brokers, and ten times the clients.
 	varied bool
@@ -60,7 +61,7 @@ func scaleScenario(b *bench) error {
 	defer func(limit time.Duration) { b.scale.warmUp = limit }(b.scale.warmUp)
 	b.scale.warmUp = b.scale.large.warmUp
 	r := &scaleRun{bench: b, sizes: b.scale.large, run: thisRun(b.scale, time.Now())}
-	parts := []func(*scaleRun){measureControllers, measureReplicas, measureProducers, measureIdleClients, measureTools}
+	parts := []func(*scaleRun){measureControllers, measureDeletions, measureReplicas, measureProducers, measureIdleClients, measureTools}
 	for i, part := range parts {
 		b.progress.part, b.progress.parts = i, len(parts)
 		part(r)

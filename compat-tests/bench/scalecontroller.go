@@ -308,7 +308,7 @@ func (c *lightCluster) takeOver() (Values, error) {
 	}
 	values, err := c.measureEvent(func() error {
 		if c.small != nil {
-			c.toSmall.bytes.Store(0)
+			c.toSmall.toServer.Store(0)
 			c.small.Pause() // so that it does not win the election
 			defer c.small.Resume()
 		}
@@ -324,7 +324,7 @@ func (c *lightCluster) takeOver() (Values, error) {
 		return nil, err
 	}
 	time.Sleep(c.b.scale.idle / 2) // more requests may follow the first
-	values[smallGetsMB] = float64(c.toSmall.bytes.Load()) / 1e6
+	values[smallGetsMB] = float64(c.toSmall.toServer.Load()) / 1e6
 	return values, c.knowsAll(c.small)
 }
 

@@ -81,7 +81,7 @@ func controllerRows(z largeSizes) (rows []scaleRow) {
 	for _, size := range []lightSize{z.fewerPartitions(), z.fewerBrokers()} { // Kafka may manage only these
 		rows = append(rows, shown(lightCase(newController, size, likeKafka), peak, cpuSeconds)...)
 	}
-	return rows
+	return append(rows, shown(deletionCase(z.deletions), deletionKB, deletionAloneKB)...)
 }
 
 func brokerRows(s scale) (rows []scaleRow) {

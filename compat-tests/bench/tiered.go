@@ -179,10 +179,15 @@ func measureSlowStore(b *bench, s *store) error {
 		if err := s.setDelay(storeDelay); err != nil {
 			return nil, err
 		}
-		v, err := t.consume()
+		var v Values
+		cpu, err := c.spent(func() (err error) {
+			v, err = t.consume()
+			return err
+		})
 		if err != nil {
 			return nil, err
 		}
+		v[cpuPerGB] = cpu.Seconds() * 1e9 / float64(t.bytes())
 		m, err := c.memory()
 		v[peak] = float64(m.peak) / 1e6
 		return v, errors.Join(err, s.setDelay(0), b.drop(c, t.name))
