@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -38,13 +39,36 @@ func WarningContext(ctx context.Context) (context.Context, context.CancelFunc) {
 }
 
 // CheckDeletion returns an error if topics must not be deleted. The warnings say which queues, relay topics and streams
-// groups need the topics. They name only what the user is allowed to see. q has all topics of the cluster.
+// groups need the topics, and for which brokers the deletion will wait. They name only what the user is allowed to see. q has all topics of the cluster.
 func CheckDeletion(ctx context.Context, q TopicQuery, topics []string) (warnings []string, err error) {
 	if err := protectTierMetadata(ctx, q, topics); err != nil {
 		return nil, err
 	}
 	return slices.Concat(queueWarnings(ctx, q.Client, topics), relayWarnings(ctx, q, topics),
-		streamsDeletionWarnings(ctx, q.Client, topics)), nil
+		streamsDeletionWarnings(ctx, q.Client, topics), downBrokerWarnings(q.Metadata, topics)), nil
+}
+
+// downBrokerWarnings warns of brokers that are down, and have replicas of the deleted topics.
+func downBrokerWarnings(metadata *kmsg.MetadataResponse, deleted []string) (warnings []string) {
+	running := BrokerIDs(metadata)
+	for _, t := range metadata.Topics {
+		name := text.OrEmpty(t.Topic)
+		if !slices.Contains(deleted, name) {
+			continue
+		}
+		var down []int32
+		for _, p := range t.Partitions {
+			down = append(down, lists.Without(p.Replicas, running)...)
+		}
+		if len(down) == 0 {
+			continue
+		}
+		slices.Sort(down)
+		// The name only may stay taken, because the cluster can be any Kafka.
+		warnings = append(warnings, fmt.Sprintf("topic %s has replicas on a broker that is down, so its name may stay taken: "+
+			"start %s, or run gracchus cluster decommission for a broker that is lost", name, diagnose.BrokerNames(slices.Compact(down))))
+	}
+	return warnings
 }
 
 // protectTierMetadata refuses the deletion of __remote_log_metadata while tiered topics need it.

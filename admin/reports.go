@@ -43,17 +43,22 @@ func Reports[T any](ctx context.Context, client *kgo.Client, brokers []int32, q 
 	all, _ := AskAll(slices.Sorted(slices.Values(brokers)), func(id int32) (Reported[T], error) {
 		name := strconv.Itoa(int(id))
 		got := configreport.Ask[T](ctx, client.Broker(int(id)).Request, kmsg.ConfigResourceTypeBroker, q.ConfigName(), name)[name]
-		switch {
-		case errors.Is(got.Err, kerr.InvalidRequest): // a broker refuses to describe any broker id but its own
-			got.Err = ErrOtherBroker
-		case errors.Is(got.Err, configreport.ErrMissing), errors.Is(got.Err, kerr.ClusterAuthorizationFailed):
-			// Both errors come only from a broker without reports. It treats the report's name as an ordinary setting, so it
-			// returns no value, or demands the right to read settings.
-			got.Err = ErrNoReports
-		}
-		return Reported[T]{Broker: id, Report: got.Report, Err: got.Err}, nil
+		return Reported[T]{Broker: id, Report: got.Report, Err: explainReportError(got.Err)}, nil
 	})
 	return all
+}
+
+// explainReportError replaces the error of a request for a broker's report by its cause, if that is known.
+func explainReportError(err error) error {
+	switch {
+	case errors.Is(err, kerr.InvalidRequest): // a broker refuses to describe any broker id but its own
+		return ErrOtherBroker
+	case errors.Is(err, configreport.ErrMissing), errors.Is(err, kerr.ClusterAuthorizationFailed):
+		// Both errors come only from a broker without reports. It treats the report's name as an ordinary setting, so it
+		// returns no value, or demands the right to read settings.
+		return ErrNoReports
+	}
+	return err
 }
 
 // Findings has what the brokers of a cluster know to be wrong.

@@ -33,6 +33,7 @@ var table = [][]check{
 		{what: "tiered storage", needs: aBroker | zooKeeper, run: (*examination).checkTiering},
 		{what: "queues", needs: aBroker | zooKeeper, run: (*examination).checkQueues},
 		{what: "streams groups", needs: aBroker | zooKeeper, run: (*examination).checkStreams},
+		{what: "deletions of topics", needs: aBroker | zooKeeper, run: (*examination).checkDeletions},
 		{what: "open transactions", needs: aBroker, run: (*examination).checkTransactions},
 	},
 }

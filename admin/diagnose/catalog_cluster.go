@@ -71,6 +71,10 @@ var (
 		"A replica had committed records that its leader lacked, for example after an unclean election. "+
 			"It has [set them aside](repair.md#records-that-are-set-aside), and consumers no longer get them.",
 		"Read the files with `gracchus log dump`, and produce again what you need. Then delete the files, or move them elsewhere.")
+	CheckWaitingDeletions = partitionChecks.add("waiting-deletions", onlyWarning,
+		"The [deletion of a topic](clusters.md#deletions-that-wait) waits for a broker that is down, has failed to delete a replica, "+
+			"or takes more than a minute. The topic's name stays taken.",
+		"Start the broker or repair its disk. Run `gracchus cluster decommission` for a broker that is lost.")
 	CheckLeftThrottle = partitionChecks.add("left-throttle", onlyWarning,
 		"No partition is moving, but the throttle of a move is left, also one of Kafka's tool. "+
 			"A throttle for all replicas of a topic does not count.",

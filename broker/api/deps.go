@@ -29,6 +29,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/accessstatus"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -193,6 +194,8 @@ type Controller interface {
 	ElectLeaders(ctx context.Context, unclean bool, partitions []protocol.TopicPartition) ([]controller.ElectionResult, error)
 	Reassign(ctx context.Context, requests []controller.Reassignment) ([]error, error)
 	Reassignments(ctx context.Context, only []protocol.TopicPartition) ([]controller.RunningReassignment, error)
+	Deletions(ctx context.Context) ([]replicastatus.Deletion, error)
+	ReleaseFromDeletions(ctx context.Context, broker int32) ([]replicastatus.Deletion, error)
 }
 
 // Users reads and changes the SCRAM credentials of users: *users.Manager.

@@ -51,6 +51,8 @@ type describeConfigs struct {
 	reporter               Reporter
 	ownLogins              func(context.Context) []accessstatus.Login
 	identitySlots          chan struct{} // limits the concurrent calls of ownLogins
+	controller             Controller
+	deletionSlots          chan struct{} // limits the concurrent reports on deletions
 	restoreProblems        func() []diagnose.Problem
 	describeRestoredTopics func(context.Context, []string) map[string]diagnose.RestoredTopic
 }

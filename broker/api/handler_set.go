@@ -193,6 +193,8 @@ func (h *handlerSet) buildAdminHandlers(d *Deps, codes errorCodes) {
 		reporter:               d.Reporter,
 		ownLogins:              d.OwnLogins,
 		identitySlots:          make(chan struct{}, maxIdentityReports),
+		controller:             d.Controller,
+		deletionSlots:          make(chan struct{}, maxDeletionReports),
 		restoreProblems:        d.RestoreProblems,
 		describeRestoredTopics: d.RestoredTopics,
 		mirrors:                d.Mirrors,

@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/accessstatus"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 )
@@ -58,6 +59,8 @@ var configReports = []configReport{
 	{resource: kmsg.ConfigResourceTypeBroker, name: accessstatus.ClientName, rights: whoAmIReportRights, value: whoAmIReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: accessstatus.PolicyName, rights: policyReportRights, value: policyReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: accessstatus.BrokerName, rights: policyReportRights, value: identityReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: replicastatus.DeletionsName, rights: deletionsRights, value: deletionsReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: replicastatus.ReleasePrefix, rights: deletionsRights, value: releaseReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ConfigName, value: mirrorBrokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ProbePrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ACLsPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},

@@ -13,8 +13,10 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/release"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -24,6 +26,14 @@ func (fakeReports) Status(context.Context, string) []relaystatus.Partition { ret
 
 func (fakeReports) Report(q report.Query, _ func(acl.ResourceType, string) bool) any {
 	return []report.Kind{q.Kind}
+}
+
+func (f *fakeController) Deletions(context.Context) ([]replicastatus.Deletion, error) {
+	return []replicastatus.Deletion{{Topic: "old", Brokers: []int32{2, 3}}}, f.err
+}
+
+func (f *fakeController) ReleaseFromDeletions(_ context.Context, broker int32) ([]replicastatus.Deletion, error) {
+	return []replicastatus.Deletion{{Topic: "old", Brokers: lists.Without([]int32{2, 3}, []int32{broker})}}, f.err
 }
 
 // TestReports pins which request gets which report, because brokers of different releases ask each other.
@@ -46,6 +56,7 @@ func TestReports(t *testing.T) {
 		version, restore, relay    = "gracchus.version", "gracchus.restore.problems", "gracchus.relay.status"
 		problems, ofTopic, ofQueue = "gracchus.report.problems.0.", "gracchus.report.topic.1.t", "gracchus.report.queue.0.g"
 		onCluster, asBroker        = "Cluster:kafka-cluster DescribeConfigs", "Cluster:kafka-cluster ClusterAction"
+		deletions, without         = "gracchus.deletions", "gracchus.deletions.without."
 		onTopics                   = "Topic:* DescribeConfigs"
 		tiering                    = "remote.log.storage.system.enable"
 	)
@@ -73,6 +84,14 @@ func TestReports(t *testing.T) {
 		{asBroker, 4, broker, "1", tiering + ",log.dirs", "CLUSTER_AUTHORIZATION_FAILED"},
 		{asBroker, 4, topic, "t", tiering, "TOPIC_AUTHORIZATION_FAILED"},
 		{onTopics, 4, broker, "1", tiering, "CLUSTER_AUTHORIZATION_FAILED"},
+
+		{"Cluster:kafka-cluster Describe", 4, broker, "1", deletions, deletions + `={"topics":[{"topic":"old","brokers":[2,3]}]}`},
+		{"Cluster:kafka-cluster Describe", 4, broker, "1", without + "3", without + `3={"denied":true}`},
+		{onTopics, 4, broker, "1", deletions, deletions + `={"denied":true}`},
+		{"Cluster:kafka-cluster Alter", 4, broker, "1", without + "3", without + `3={"topics":[{"topic":"old","brokers":[2]}]}`},
+		{"Cluster:kafka-cluster Alter", 4, broker, "1", without + "-3", without + `-3={"error":"\"-3\" is no id of a broker"}`},
+		{"Cluster:kafka-cluster Alter", 4, broker, "2", without + "3", "INVALID_REQUEST"},
+		{onCluster, 4, broker, "1", without + "3," + version, ours},
 
 		{onTopics, 4, broker, "1", problems, problems + `=["problems"]`},
 		{onTopics, 4, broker, "2", problems, "INVALID_REQUEST"},

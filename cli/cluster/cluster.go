@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
@@ -19,6 +21,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
 // Command returns the commands for the brokers of a cluster.
@@ -58,6 +61,8 @@ type Described struct {
 	Controller int32             `json:"controller"`
 	Brokers    []describedBroker `json:"brokers"`
 	Moving     int               `json:"moving"` // the number of partitions that are being reassigned
+
+	deletions []replicastatus.Deletion
 }
 
 type describedBroker struct {
@@ -72,8 +77,8 @@ type describedBroker struct {
 	FreeBytes *int64 `json:"freeBytes"`
 }
 
-// describeCluster lists the running brokers, and also those that are down but still have replicas. A broker's sizes are nil
-// if they are unknown.
+// describeCluster lists the running brokers, and also those that are down but still have replicas, if only of topics that are
+// being deleted. A broker's sizes are nil if they are unknown.
 func describeCluster(ctx context.Context, cmd *cobra.Command, cl moves.Cluster) (Described, error) {
 	progressCtx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
 	s, err := cl.Read(progressCtx)
@@ -115,11 +120,27 @@ func describeCluster(ctx context.Context, cmd *cobra.Command, cl moves.Cluster) 
 	}
 	runningMoves, _ := cl.RunningMoves(ctx) // show the brokers even if they are too old to list moves, or have no controller
 	described := Described{ID: s.ClusterID, Controller: s.Controller, Moving: len(runningMoves)}
+	described.deletions = deletionsIfKnown(ctx, cl, s.Controller)
+	for _, d := range described.deletions {
+		for _, id := range d.Brokers {
+			if byID[id] == nil {
+				byID[id] = &describedBroker{ID: id}
+			}
+		}
+	}
 	for _, b := range byID {
 		described.Brokers = append(described.Brokers, *b)
 	}
 	slices.SortFunc(described.Brokers, func(a, b describedBroker) int { return cmp.Compare(a.ID, b.ID) })
 	return described, nil
+}
+
+// deletionsIfKnown returns the topics that are being deleted, or nil if the controller does not tell.
+func deletionsIfKnown(ctx context.Context, cl moves.Cluster, controller int32) []replicastatus.Deletion {
+	ctx, cancel := context.WithTimeout(ctx, admin.WarningPatience)
+	defer cancel()
+	deletions, _ := admin.Deletions(ctx, cl.Client, controller)
+	return deletions
 }
 
 func (d Described) print(cmd *cobra.Command) error {
@@ -138,6 +159,9 @@ func (d Described) print(cmd *cobra.Command) error {
 	}
 	if d.Moving > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Moving: %s. See gracchus cluster moves.\n", text.Count(d.Moving, "partition"))
+	}
+	for _, problem := range diagnose.Deletions(d.deletions) {
+		output.Warn(cmd.ErrOrStderr(), problem.Line())
 	}
 	return nil
 }

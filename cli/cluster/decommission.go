@@ -25,7 +25,8 @@ func decommissionCommand(c *connect.Flags) *cobra.Command {
 replaces one that is lost. Stop the broker afterwards: while it runs, new topics
 and gracchus cluster balance use it. The command refuses a broker that runs the
 embedded ZooKeeper, because the others cannot work without it. It also refuses a
-broker with a replica of a partition that waits (see gracchus doctor).
+broker with a replica of a partition that waits (see gracchus doctor). Deletions
+of topics no longer wait for the broker afterwards.
 
 ` + PlanHelp,
 		Example: `  gracchus cluster decommission 4
@@ -42,7 +43,8 @@ broker with a replica of a partition that waits (see gracchus doctor).
 			}
 			ids = append(ids, int32(id))
 		}
-		// flags.run calls the job's prepare and plan, carries out the moves, and then calls check.
+		deletions := &leavingDeletions{brokers: ids, notes: cmd.ErrOrStderr()}
+		// flags.run calls the job's prepare and plan, starts the moves, and then calls detach or check.
 		return flags.run(cmd, c, moveJob{
 			prepare: func(ctx context.Context, cl moves.Cluster, s *moves.State) error {
 				if err := checkNoZooKeeper(ctx, cmd, cl, s, ids); err != nil {
@@ -50,10 +52,23 @@ broker with a replica of a partition that waits (see gracchus doctor).
 				}
 				// A partition "waits" if its leader may have lost records. Refuse a broker with a replica of such a partition,
 				// because it might have the only copy of those records.
-				return checkNoWaits(ctx, cl, s, ids)
+				if err := checkNoWaits(ctx, cl, s, ids); err != nil {
+					return err
+				}
+				return deletions.read(ctx, cl, s)
 			},
-			plan:  func(cl plan.Cluster) (plan.Plan, error) { return plan.Decommission(cl, ids) },
-			check: func(s *moves.State) error { return checkEmptied(cmd, s, ids) },
+			plan:   func(cl plan.Cluster) (plan.Plan, error) { return plan.Decommission(cl, deletions.brokersToPlan(cl)) },
+			detach: deletions.release,
+			check: func(ctx context.Context, cl moves.Cluster) error {
+				if err := deletions.release(ctx, cl); err != nil {
+					return err
+				}
+				s, err := cl.Read(ctx)
+				if err != nil {
+					return err
+				}
+				return checkEmptied(cmd, s, ids)
+			},
 		})
 	}
 	return cmd

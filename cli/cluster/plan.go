@@ -89,7 +89,8 @@ func withMoves(cmd *cobra.Command, c *connect.Flags, action func(ctx context.Con
 type moveJob struct {
 	prepare func(context.Context, moves.Cluster, *moves.State) error // checks or completes the state before the planning
 	plan    func(plan.Cluster) (plan.Plan, error)
-	check   func(*moves.State) error // checks the state after the moves
+	detach  func(context.Context, moves.Cluster) error // runs if the command ends before the moves do, with --no-wait
+	check   func(context.Context, moves.Cluster) error // runs after the moves
 
 	remindsOfInternalTopics bool // the command is a step of growing a cluster, but does not make the internal topics safer
 }
@@ -190,7 +191,10 @@ func (f *PlanFlags) carryOut(ctx context.Context, cmd *cobra.Command, cl moves.C
 		if len(result.MinISR) > 0 {
 			fmt.Fprintln(cmd.ErrOrStderr(), "Then run gracchus cluster replicate-internal-topics --execute to raise min.insync.replicas.")
 		}
-		return nil
+		if job.detach == nil {
+			return nil
+		}
+		return job.detach(ctx, cl)
 	}
 	result.ThrottledBrokers, err = finishMoves(ctx, cmd, cl, result.Moves, nil) // nil: there are no moves from an earlier run
 	if err != nil {
@@ -206,11 +210,7 @@ func (f *PlanFlags) carryOut(ctx context.Context, cmd *cobra.Command, cl moves.C
 	if job.check == nil {
 		return nil
 	}
-	s, err := cl.Read(ctx)
-	if err != nil {
-		return err
-	}
-	return job.check(s)
+	return job.check(ctx, cl)
 }
 
 // electReordered elects the preferred leaders of the moves that only reorder replicas. Leaders are normally elected at the end of the

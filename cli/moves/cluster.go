@@ -84,6 +84,8 @@ func (c Cluster) timeoutMillis() int32 { return int32(min(c.Timeout, time.Hour).
 // permanentError is an error after which retry gives up at once.
 type permanentError struct{ error }
 
+func (e permanentError) Unwrap() error { return e.error }
+
 // retry repeats a step until it succeeds, is refused for good, or the timeout has passed.
 func (c Cluster) retry(ctx context.Context, step func() error) error {
 	deadline := time.Now().Add(c.Timeout)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -12,6 +13,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
+
+// topicsAtOnce is for how many topics the deleter writes to ZooKeeper in parallel.
+const topicsAtOnce = 32
 
 // deleter deletes topics. For each topic, it removes the leaders, asks the brokers to delete all replicas, and finally deletes the
 // znodes. A deletion in st.deletions tracks which replicas of a topic are gone. Only the controller's event loop calls the deleter.
@@ -110,10 +114,16 @@ func (x *deleter) resume() error {
 	for _, d := range due {
 		for _, r := range d.start(x.st.online) {
 			b.addStop(r.broker, r.TopicPartition, stop{leaderEpoch: deletionEpoch, remove: true})
+			d.requestedAt = time.Now()
 		}
 	}
 	b.enqueue(x.st)
 	return x.finish(done)
+}
+
+// inOrder returns all deletions, by the names of their topics.
+func (x *deleter) inOrder() []*deletion {
+	return slices.SortedFunc(maps.Values(x.st.deletions), compareNames)
 }
 
 func compareNames(a, b *deletion) int { return strings.Compare(a.topic.name, b.topic.name) }
@@ -134,9 +144,11 @@ func (x *deleter) begin(deletions []*deletion) error {
 		willBeStopped := func(id int32) bool { return x.st.onlineOrShuttingDown(id, p.TopicPartition) }
 		return x.st.choose(p, election.Event{Kind: election.ReplicasStopped, Leaves: willBeStopped})
 	}
-	sendNothing := func(*brokerUpdates, *partition) {} // the replicas need no LeaderAndIsr, because StopReplica follows
 	return x.writer.update(all, next, sendNothing)
 }
+
+// sendNothing is the writtenFunc for partitions that are being deleted. Their replicas get StopReplica, and need no LeaderAndIsr.
+func sendNothing(*brokerUpdates, *partition) {}
 
 // finish deletes the znodes of topics whose replicas are all deleted. Deleting one topic takes
 // several dependent operations, so several topics are deleted in parallel.
@@ -147,7 +159,6 @@ func (x *deleter) finish(done []*deletion) error {
 	}
 	errs := make([]error, len(done))
 	var running errgroup.Group
-	const topicsAtOnce = 32
 	running.SetLimit(topicsAtOnce)
 	for i, d := range done {
 		running.Go(func() error {
@@ -219,7 +230,7 @@ func (x *deleter) retry(ids []int32) error {
 
 // storedPartitions returns, in order, the partitions that are being deleted and have a state in ZooKeeper.
 func (x *deleter) storedPartitions() (all []*partition) {
-	for _, d := range slices.SortedFunc(maps.Values(x.st.deletions), compareNames) {
+	for _, d := range x.inOrder() {
 		all = append(all, d.storedPartitions()...)
 	}
 	return all

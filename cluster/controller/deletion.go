@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -28,7 +29,7 @@ const (
 // one event, and start returns the replicas to delete next.
 //
 // All replicas are deleted at the same time. A replica that cannot be deleted blocks the
-// deletion until its broker is back. The topic's znodes remain meanwhile: they tell the
+// deletion until its broker is back, or is given up. The topic's znodes remain meanwhile: they tell the
 // controller that the broker still has to delete its replica.
 type deletion struct {
 	topic          *topic
@@ -36,6 +37,7 @@ type deletion struct {
 	replicas       map[replicaID]removal
 	waiting        []replicaID // the replicas that start handles next; it skips those that are no longer removalWaiting
 	undeletedCount int         // the number of replicas that are not deleted yet
+	requestedAt    time.Time   // when the deleter last asked a broker to delete a replica
 }
 
 func newDeletion(t *topic) *deletion {
@@ -111,6 +113,16 @@ func (d *deletion) brokerOnline(broker int32) {
 	}
 }
 
+// giveUp counts the replicas of a broker as deleted.
+func (d *deletion) giveUp(broker int32) {
+	for r, progress := range d.replicas {
+		if r.broker == broker && progress != removalDone {
+			d.replicas[r] = removalDone
+			d.undeletedCount--
+		}
+	}
+}
+
 // done reports whether all replicas are deleted.
 func (d *deletion) done() bool { return d.undeletedCount == 0 }
 
@@ -121,12 +133,32 @@ func (d *deletion) storedPartitions() []*partition {
 
 // blockedBy returns the brokers that block the deletion, in order.
 func (d *deletion) blockedBy() []int32 {
+	return d.brokersWhere(func(progress removal) bool { return progress == removalIneligible })
+}
+
+// awaitedBrokers returns the brokers that have not deleted all their replicas, in order.
+func (d *deletion) awaitedBrokers() []int32 {
+	return d.brokersWhere(func(progress removal) bool { return progress != removalDone })
+}
+
+// brokersWhere returns the brokers with a replica whose progress matches, in order.
+func (d *deletion) brokersWhere(matches func(removal) bool) []int32 {
 	var ids []int32
 	for r, progress := range d.replicas {
-		if progress == removalIneligible && !slices.Contains(ids, r.broker) {
+		if matches(progress) && !slices.Contains(ids, r.broker) {
 			ids = append(ids, r.broker)
 		}
 	}
 	slices.Sort(ids)
 	return ids
+}
+
+// assignedBrokers returns the brokers in the topic's assignment, in order.
+func (d *deletion) assignedBrokers() []int32 {
+	var ids []int32
+	for _, p := range d.topic.partitions {
+		ids = append(ids, p.assignment.Replicas...)
+	}
+	slices.Sort(ids)
+	return slices.Clone(slices.Compact(ids)) // frees the long list
 }

@@ -13,10 +13,22 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
+
+func describeDeletions(deletions []replicastatus.Deletion, err error) string {
+	if err != nil {
+		return codeName(err)
+	}
+	var out []string
+	for _, d := range deletions {
+		out = append(out, fmt.Sprintf("%s brokers=%v down=%v stuck=%v", d.Topic, d.Brokers, d.Down, d.Stuck))
+	}
+	return strings.Join(out, "\n")
+}
 
 // request runs the commands of TestScenarios that call the controller's API.
 func (s *scenario) request(t *testing.T, d *datadriven.TestData) string {
@@ -47,6 +59,10 @@ func (s *scenario) request(t *testing.T, d *datadriven.TestData) string {
 			}
 		}
 		return strings.Join(out, "\n")
+	case "deletions":
+		return describeDeletions(tc.controller.Deletions(tc.ctx))
+	case "release":
+		return describeDeletions(tc.controller.ReleaseFromDeletions(tc.ctx, id))
 	case "reassign":
 		return s.reassign(t, d)
 	case "reassignments":

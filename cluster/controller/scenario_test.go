@@ -37,6 +37,8 @@ func testLogger(t testing.TB) *slog.Logger {
 //	create topic=T [config=(k=v)]  create a topic; each input line has the replicas of a partition
 //	expand topic=T                 overwrite a topic's znode; the input is the whole assignment
 //	delete topic=T                 request a deletion
+//	deletions                      the topics that are being deleted, and their brokers
+//	release id=N                   deletions go on without a broker; prints those that remain
 //	received                       what brokers have received since the last time
 //	discard                        forget what brokers have received
 //	states topic=T                 the states of a topic's partitions in ZooKeeper

@@ -1,5 +1,5 @@
 // Package replicastatus has what brokers report about replicas that may have lost records, and about the partitions that
-// wait because of them. docs/design/elections.md has the rules.
+// wait because of them. docs/design/elections.md has the rules. It also has the report on replicas that are still to be deleted.
 package replicastatus
 
 // Doubt says why a replica's log may lack records that the replica has acknowledged. A higher value is a stronger doubt.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/cli/moves"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -151,6 +152,19 @@ func TestTieredDeletionWaitsUntilTheTopicIsGone(t *testing.T) {
 		c.has(0, 30, 3)
 		simulator.DeleteTopic(c.T, c.kafka, simulator.MainTopic)
 		c.emptied()
+	})
+}
+
+// No broker deletes a replica of the topic, because its only one is lost and decommissioned.
+func TestTieredTopicDeletionWithoutItsBroker(t *testing.T) {
+	runTiered(t, 3, func(c *tieredCase) {
+		c.fill()
+		c.reassign(metadataTopic, 1)
+		c.reassign(simulator.MainTopic, 3)
+		c.Nodes[2].Terminate()
+		simulator.DeleteTopic(c.T, c.kafka, simulator.MainTopic)
+		c.check(moves.Cluster{Client: c.kafka, Timeout: time.Minute}.ReleaseFromDeletions(c.T.Context(), 3))
+		c.await("the store is empty", func() bool { return len(c.objects()) == 0 })
 	})
 }
 

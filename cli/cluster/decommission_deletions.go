@@ -1,0 +1,86 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/cli/moves"
+	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+)
+
+// leavingDeletions handles the topics that are being deleted, and have replicas on brokers that are decommissioned. Without these
+// brokers, the deletions would never end. So the controller "releases" the brokers: it goes on without them.
+type leavingDeletions struct {
+	brokers []int32
+	notes   io.Writer
+	atStart []replicastatus.Deletion // all deletions of the cluster when the plan was made
+}
+
+// read asks for the deletions, and says what the decommission means for them.
+func (l *leavingDeletions) read(ctx context.Context, cl moves.Cluster, s *moves.State) (err error) {
+	l.atStart, err = cl.Deletions(ctx)
+	if errors.Is(err, admin.ErrNoReports) {
+		output.Warn(l.notes, "the controller does not report the topics that are being deleted, because it is one of Kafka or of an "+
+			"earlier release. If the name of a deleted topic stays taken, start a broker with the removed id; its disks may be empty.")
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("cannot tell whether deletions of topics wait for brokers: %w", err)
+	}
+	for _, id := range l.brokers {
+		topics := l.topicsOn(id)
+		if len(topics) == 0 {
+			continue
+		}
+		const most = 5
+		fmt.Fprintf(l.notes, "The deletion of %s needs broker %d: %s. With --execute, it goes on without this broker.\n",
+			text.Count(len(topics), "topic"), id, text.ListFirst(topics, len(topics), most))
+		if s.Broker(id) == nil {
+			fmt.Fprintf(l.notes, "Empty the log directories of broker %d before you start it again.\n", id)
+		}
+	}
+	return nil
+}
+
+func (l *leavingDeletions) topicsOn(broker int32) (topics []string) {
+	for _, d := range l.atStart {
+		if d.Needs(broker) {
+			topics = append(topics, d.Topic)
+		}
+	}
+	return topics
+}
+
+// brokersToPlan leaves out the brokers of which only deletions know. The plan would refuse them as unknown.
+func (l *leavingDeletions) brokersToPlan(c plan.Cluster) (ids []int32) {
+	for _, id := range l.brokers {
+		runs := slices.ContainsFunc(c.Brokers, func(b plan.Broker) bool { return b.ID == id })
+		hasReplicas := slices.ContainsFunc(c.Partitions, func(p plan.Partition) bool { return slices.Contains(p.Replicas, id) })
+		if runs || hasReplicas || len(l.topicsOn(id)) == 0 {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// release returns an error unless no deletion needs the brokers afterwards. That includes topics that were deleted during the moves.
+func (l *leavingDeletions) release(ctx context.Context, cl moves.Cluster) error {
+	for _, id := range l.brokers {
+		err := cl.ReleaseFromDeletions(ctx, id)
+		// A controller without reports cannot release a broker. That is a failure if an earlier one has reported deletions for it.
+		if errors.Is(err, admin.ErrNoReports) && len(l.topicsOn(id)) == 0 {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
