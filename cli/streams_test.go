@@ -160,6 +160,11 @@ func TestStreamsGroupThatIsNotReady(t *testing.T) {
 		}
 
 		succeedLine(t, "", "topic alter words --partitions 3").tells(t, 0, "streams group app uses topic words")
+		beatUntil(t, cl, inState("Stable"), a) // its state is behind the repartition topic
+		if lines := notReadyLines(t); lines != "" {
+			t.Errorf("after the source has grown, doctor says %s", lines)
+		}
+		succeedLine(t, "", "topic alter app-repartition --partitions 3")
 		beatUntil(t, cl, inState(admin.NotReady), a)
 		wantParts(t, notReadyLines(t), "expected 3, found 2", "delete its internal topics")
 		leave(t, cl, a)

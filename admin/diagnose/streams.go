@@ -58,8 +58,9 @@ func StreamsWouldNotBeReady(group string, s *Streams) []Problem {
 	switch {
 	case s.Cause != "":
 		cause = withFullStop(s.Cause)
-	case len(suspects) == 1 && suspects[0].certain && suspects[0].fault != missingInternalTopics:
+	case len(suspects) == 1 && suspects[0].certain && suspects[0].fault != missingInternalTopics && !suspects[0].mayBeAccepted:
 		// Missing internal topics are no reason to warn, because the brokers create them when the group has members.
+		// Nor is a count that this coordinator may accept.
 		cause = describeSuspects(suspects)
 	default:
 		return nil
@@ -103,9 +104,10 @@ var remedies = map[fault]struct{ condition, do string }{
 
 // suspect is a possible cause.
 type suspect struct {
-	fault   fault
-	detail  string
-	certain bool // this is the cause, no matter which topics the application joins
+	fault         fault
+	detail        string
+	certain       bool // this is the cause, no matter which topics the application joins
+	mayBeAccepted bool // only some coordinators stop the application for this
 }
 
 // suspects returns the possible causes. It is unknown which inputs of a subtopology the application joins, so the method tries
@@ -135,6 +137,9 @@ func (s *Streams) resolve(t topology.Topology) []suspect {
 	if err != nil { // Resolve refuses a topology that is too large; the other faults are in layout.Problem
 		return []suspect{{fault: tooLarge, detail: err.Error()}}
 	}
+	if s.mayRefuseKeptCount(layout) {
+		return []suspect{{fault: wrongInternalTopic, detail: layout.KeptCount.Detail, mayBeAccepted: true}}
+	}
 	if layout.Problem == nil {
 		return nil
 	}
@@ -152,6 +157,15 @@ func (s *Streams) resolve(t topology.Topology) []suspect {
 	return []suspect{found}
 }
 
+// mayRefuseKeptCount reports whether the cause can be a repartition topic that Resolve accepts. The coordinator can be Kafka.
+func (s *Streams) mayRefuseKeptCount(layout *topology.Layout) bool {
+	hasCertainFault := layout.Problem != nil && layout.Problem.Code != topology.MissingInternalTopics
+	if layout.KeptCount == nil || hasCertainFault {
+		return false
+	}
+	return s.Cause == "" || s.Cause == layout.KeptCount.Detail
+}
+
 func (s *Streams) partitionsOf(topic string) (int32, bool) {
 	return s.Partitions[topic], s.Partitions[topic] > 0
 }
@@ -167,6 +181,9 @@ func withAllInputsJoined(t topology.Topology) topology.Topology {
 	t.Subtopologies = slices.Clone(t.Subtopologies)
 	for i := range t.Subtopologies {
 		s := &t.Subtopologies[i]
+		if len(s.Sources)+len(s.RepartitionSources) == 1 { // there is nothing to join it with
+			continue
+		}
 		s.CopartitionGroups = []topology.CopartitionGroup{{
 			Sources:            indexes(len(s.Sources)),
 			RepartitionSources: indexes(len(s.RepartitionSources)),

@@ -14,6 +14,11 @@ var joiningTopology = topology.Topology{Subtopologies: []topology.Subtopology{
 	{ID: "1", Sources: []string{"users"}, RepartitionSources: []topology.Topic{{Name: "by-user"}}, Changelogs: []topology.Topic{{Name: "state"}}},
 }}
 
+var countingTopology = topology.Topology{Subtopologies: []topology.Subtopology{
+	joiningTopology.Subtopologies[0],
+	{ID: "1", RepartitionSources: []topology.Topic{{Name: "by-user"}}, Changelogs: []topology.Topic{{Name: "state"}}},
+}}
+
 var twoSources = topology.Topology{Subtopologies: []topology.Subtopology{{ID: "0", Sources: []string{"a", "b"}}}}
 
 func TestWhyStreamsAreNotReady(t *testing.T) {
@@ -40,6 +45,8 @@ func TestWhyStreamsAreNotReady(t *testing.T) {
 			Streams{Topology: joiningTopology, Partitions: sizes{"clicks": 2, "users": 3, "by-user": 3},
 				Cause: "Existing topic by-user has different number of partitions: expected 2, found 3"},
 			Failure, "no tasks. Existing topic by-user", "Go back to the earlier topology", true},
+		"a grown source in Kafka": {Streams{Topology: countingTopology, Partitions: sizes{"clicks": 4, "by-user": 3, "state": 3}},
+			Failure, "no tasks. Existing topic by-user has", "after a source topic has grown", false},
 		"unknown topics": {Streams{Topology: twoSources, Partitions: sizes{"a": 3, "b": Unknown}, Err: errors.New("timed out")},
 			Failure, "The cause is unknown", "as a user who may describe", false},
 		"topics that fit": {Streams{Topology: twoSources, Partitions: sizes{"a": 3, "b": 3}},

@@ -103,6 +103,7 @@ func TestStreamsGroupSaysWhyItIsNotReady(t *testing.T) {
 		o.open("/").says(200, "The streams group is not ready")
 
 		o.createTopic("orders", 2, nil)
+		o.createTopic("app-repartition", 2, nil)
 		o.createTopic("app-changelog", 5, nil)
 		o.heartbeats(member)
 		o.open("/group?id=app").says(200, "is not ready", "app-changelog", "delete its internal topics")

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -132,6 +133,56 @@ func TestMirrorStreamsMove(t *testing.T) {
 			app.startIn(target)
 			app.count()
 			app.awaitPurge(target.read(app.Repartition()))
+		})
+	}
+}
+
+// TestMirrorStreamsKeepsPartitionCounts moves two applications from Kafka 4.3.1. Their repartition topics have three partitions there,
+// although new ones would get more here. One has 13 subtopologies, and the source of the other has grown.
+func TestMirrorStreamsKeepsPartitionCounts(t *testing.T) {
+	for _, join := range []streamsapp.Join{streamsapp.TableJoin, streamsapp.StreamsJoin} {
+		t.Run(string(join), func(t *testing.T) {
+			source := startSite(t, harness.ClusterOptions{
+				Brokers: 1, Kafka: []int{1}, Release: harness.KRaftRelease, Properties: movingAppProperties(),
+			})
+			target := startSite(t, harness.ClusterOptions{Brokers: 1, Properties: movingAppProperties()})
+			app := &movingApp{
+				App:       streamsapp.App{ID: "counter", Protocol: "streams", Join: join},
+				instances: streamsapp.Launch(t, harness.KRaftRelease, 1),
+			}
+			countIn := func(s *site) {
+				app.startIn(s)
+				app.instances[0].AwaitState("RUNNING")
+				app.Produce(t)
+				app.Audit(t).AwaitExact()
+				app.stop()
+			}
+			source.createTopic(app.Output(), streamsapp.Partitions)
+			if join == streamsapp.TableJoin {
+				source.createTopic(app.Input(), 2*streamsapp.Partitions)
+				source.createTopic(app.Table(), streamsapp.Partitions)
+				for _, topic := range app.IdleInputs() {
+					source.createTopic(topic, 1)
+				}
+			} else {
+				source.createTopic(app.Input(), streamsapp.Partitions)
+				countIn(source)
+				grown, err := source.admin.CreatePartitions(source.ctx(), 1, app.Input())
+				require(t, "add a partition", errors.Join(err, grown.Error()))
+			}
+			countIn(source)
+			changelog, err := source.metadata(app.Changelog())
+			require(t, "describe the changelog", err)
+			if n := len(changelog.Partitions); n != streamsapp.Partitions {
+				t.Fatalf("Kafka has given the changelog %d partitions, so this test shows nothing", n)
+			}
+
+			m := newMirror(source, target)
+			defer m.describeAfterFailure()
+			m.run("create", app.allTopics()...)
+			m.run("promote", "--still", "1s")
+			source.killAll()
+			countIn(target)
 		})
 	}
 }

@@ -26,6 +26,8 @@ func init() {
 		{api: checks + "|" + others, cases: `a repartition topic that nobody writes|a cycle|a refused topology .*`, responses: `1`,
 			path: `ErrorMessage`, reason: "we name the topics"},
 		{api: topics, cases: `only repartition topics are copartitioned`, responses: `4`, path: `Status\[0\]\.StatusDetail`, reason: ownWords},
+		{api: topics, cases: `an internal topic with another count`, responses: `2`, path: tasks + `|Status.*`,
+			reason: "a repartition topic keeps its count, because any count gives right results"},
 		{api: topics, cases: `too many replicas`, path: `Status\[0\]\.StatusDetail`, reason: "CreateTopics has the texts of Kafka 3.9"},
 		{api: "kafka4_acls_89", cases: `everything by prefix`, path: `Groups\[1\]\.ErrorMessage`, reason: ownWords},
 

@@ -3,6 +3,7 @@ import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
 import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -22,7 +23,9 @@ import org.apache.kafka.streams.ThreadMetadata;
 import org.apache.kafka.streams.Topology;
 import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler.StreamThreadExceptionResponse;
 import org.apache.kafka.streams.kstream.Grouped;
+import org.apache.kafka.streams.kstream.JoinWindows;
 import org.apache.kafka.streams.kstream.KGroupedStream;
+import org.apache.kafka.streams.kstream.KStream;
 import org.apache.kafka.streams.kstream.Materialized;
 import org.apache.kafka.streams.state.HostInfo;
 import org.apache.kafka.streams.state.QueryableStoreTypes;
@@ -39,7 +42,7 @@ public class Counter {
     static final String STORE = "counts";
     static Counter current;
 
-    record Start(String input, String output, boolean secondStore, Map<String, String> properties) {}
+    record Start(String input, String output, boolean secondStore, String join, String table, Map<String, String> properties) {}
 
     record Status(String state, List<String> active, List<String> standby, List<String> failures) {}
 
@@ -108,16 +111,31 @@ public class Counter {
 
     Topology topology(Start start) {
         StreamsBuilder builder = new StreamsBuilder();
-        KGroupedStream<String, String> words = builder.<String, String>stream(start.input())
-            .peek((id, word) -> failIfWanted())
-            .map((id, word) -> KeyValue.pair(word, id))
-            .groupByKey(Grouped.as("words"));
+        KGroupedStream<String, String> words = idsByWord(builder, start).groupByKey(Grouped.as("words"));
         words.aggregate(() -> "0", (word, id, before) -> (countOf(before) + 1) + " " + id, Materialized.as(STORE))
             .toStream()
             .peek((word, count) -> failIfWanted())
             .to(start.output());
         if (start.secondStore()) words.reduce((before, id) -> id, Materialized.as("latest"));
         return builder.build();
+    }
+
+    /** A join gives one result for each input record, so it changes only the topology. */
+    KStream<String, String> idsByWord(StreamsBuilder builder, Start start) {
+        if (start.join().equals("table")) {
+            // The join needs a subtopology with an id of two digits.
+            for (int i = 0; i < 10; i++) builder.stream(start.input() + "-" + i).foreach((key, value) -> {});
+        }
+        KStream<String, String> input = builder.<String, String>stream(start.input()).peek((id, word) -> failIfWanted());
+        KStream<String, String> ids = input.map((id, word) -> KeyValue.pair(word, id));
+        return switch (start.join()) {
+            case "table" -> ids.leftJoin(builder.<String, String>table(start.table()), (id, unused) -> id).selectKey((word, id) -> word);
+            case "streams" -> ids
+                .join(input.map((id, word) -> KeyValue.pair(word, id)), (id, other) -> id.equals(other) ? id : "",
+                    JoinWindows.ofTimeDifferenceAndGrace(Duration.ofMillis(1), Duration.ofHours(1)))
+                .filter((word, id) -> !id.isEmpty());
+            default -> ids;
+        };
     }
 
     static long countOf(String value) {

@@ -32,7 +32,29 @@ type App struct {
 	Brokers     []string
 	Protocol    string            // group.protocol: streams or classic
 	SecondStore bool              // changes the topology: subtopology 1 gets another store, and keeps its counts
+	Join        Join              // changes the topology: the words pass a join before they are counted
 	Properties  map[string]string // more settings of Kafka Streams
+}
+
+// Join is a kind of join. It does not change the counts.
+type Join string
+
+const (
+	// TableJoin joins the words with the topic Table, in a topology of 13 subtopologies. Ten of them only read IdleInputs.
+	TableJoin Join = "table"
+	// StreamsJoin joins two repartition topics that both have the words of the input.
+	StreamsJoin Join = "streams"
+)
+
+// Table returns the name of the topic that TableJoin reads as a table.
+func (a App) Table() string { return a.ID + "-table" }
+
+// IdleInputs returns the names of the other topics that TableJoin reads.
+func (a App) IdleInputs() (names []string) {
+	for i := range 10 {
+		names = append(names, fmt.Sprint(a.Input(), "-", i))
+	}
+	return names
 }
 
 // Input returns the name of the source topic.

@@ -71,7 +71,10 @@ func (i *Instance) Start(app App) {
 		maps.Copy(properties, map[string]string{"num.standby.replicas": "1", "acceptable.recovery.lag": "1000000000", "heartbeat.interval.ms": "500"})
 	}
 	maps.Copy(properties, app.Properties)
-	i.must("start", map[string]any{"input": app.Input(), "output": app.Output(), "secondStore": app.SecondStore, "properties": properties}, nil)
+	i.must("start", map[string]any{
+		"input": app.Input(), "output": app.Output(), "secondStore": app.SecondStore, "join": app.Join, "table": app.Table(),
+		"properties": properties,
+	}, nil)
 }
 
 // Close stops the instance, and lets it leave its group. The JVM goes on.

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,12 +13,12 @@ import (
 // A copartition group is a set of topics that a Kafka Streams application joins with each other. They need the same partition count.
 // The group names its topics by their indexes in the lists of its subtopology.
 
-// copartition gives the topics of each copartition group the same count.
-func (l *Layout) copartition(t *Topology) {
+// copartition gives the topics of each copartition group the same count. derived is the result of adoptExistingCounts.
+func (l *Layout) copartition(t *Topology, derived map[string]int32) {
 	for i := range t.Subtopologies {
 		s := &t.Subtopologies[i]
 		for _, group := range s.CopartitionGroups {
-			l.copartitionGroup(s, group)
+			l.copartitionGroup(s, group, derived)
 			if l.Problem != nil {
 				return
 			}
@@ -28,11 +29,11 @@ func (l *Layout) copartition(t *Topology) {
 // copartitionGroup gives the topics of one copartition group the same partition count. Source
 // topics have a fixed count, and so do repartition topics that ask for one. All fixed counts must
 // agree, and the other topics get that count. If no count is fixed, all topics get the largest
-// count among them.
-func (l *Layout) copartitionGroup(s *Subtopology, group CopartitionGroup) {
+// count that one of them has adopted, or else the largest count among them.
+func (l *Layout) copartitionGroup(s *Subtopology, group CopartitionGroup, derived map[string]int32) {
 	fixed := map[string]int32{}
-	var flexibleTopics []string // the topics without a fixed count
-	var commonCount int32       // the count that all flexibleTopics get
+	var flexibleTopics []string       // the topics without a fixed count
+	var largest, largestAdopted int32 // of flexibleTopics
 	for _, i := range group.Sources {
 		fixed[s.Sources[i]] = l.Partitions[s.Sources[i]]
 	}
@@ -47,9 +48,12 @@ func (l *Layout) copartitionGroup(s *Subtopology, group CopartitionGroup) {
 		}
 		if topic.Partitions > 0 {
 			fixed[topic.Name] = topic.Partitions
-		} else {
-			flexibleTopics = append(flexibleTopics, topic.Name)
-			commonCount = max(commonCount, l.Partitions[topic.Name])
+			continue
+		}
+		flexibleTopics = append(flexibleTopics, topic.Name)
+		largest = max(largest, l.Partitions[topic.Name])
+		if _, adopted := derived[topic.Name]; adopted {
+			largestAdopted = max(largestAdopted, l.Partitions[topic.Name])
 		}
 	}
 	fixedCounts := lists.Distinct(slices.Collect(maps.Values(fixed)))
@@ -57,6 +61,7 @@ func (l *Layout) copartitionGroup(s *Subtopology, group CopartitionGroup) {
 		l.fail(IncorrectlyPartitionedTopics, "Following topics do not have the same number of partitions: [{%s}]", listCounts(fixed))
 		return
 	}
+	commonCount := cmp.Or(largestAdopted, largest)
 	if len(fixedCounts) == 1 {
 		commonCount = fixedCounts[0]
 	}

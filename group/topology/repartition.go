@@ -76,8 +76,8 @@ func (c *repartitionCounter) tellReaders(topic string, partitions int32) {
 }
 
 // dueSet is a set of subtopologies by index. takeFrom yields them in cyclic order, like repeated passes over all subtopologies. The
-// order affects which inputs are known when a count is set, and cyclic order gives the same counts as Kafka. The set has one byte
-// for each subtopology, so that the fast bytes.IndexByte can search it.
+// order affects which inputs are known when a count is set. Kafka makes such passes too, but not always in the order of the ids. The
+// set has one byte for each subtopology, so that the fast bytes.IndexByte can search it.
 type dueSet []byte
 
 func (s dueSet) add(i int) { s[i] = 1 }

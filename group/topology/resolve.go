@@ -35,6 +35,9 @@ type Layout struct {
 	// Problem says why the group is not ready, or is nil. With any problem but MissingInternalTopics, the other
 	// fields are not complete.
 	Problem *Status
+	// KeptCount is set if a repartition topic that is not joined has another count than a new one would get. That is no problem
+	// here, but Kafka can stop the application with this status.
+	KeptCount *Status
 
 	Tasks           []int32          // the number of tasks of each subtopology
 	Partitions      map[string]int32 // the number of partitions that each topic has or needs
@@ -45,8 +48,8 @@ type Layout struct {
 // PartitionsOf returns how many partitions a topic has in the cluster.
 type PartitionsOf func(topic string) (partitions int32, exists bool)
 
-// Resolve works out the layout of a topology, by the rules of Kafka. An error says that the topology is too large with
-// these topics, or that it does not pass Check. It wraps kerr.StreamsInvalidTopology.
+// Resolve works out the layout of a topology. It accepts the internal topics that exist, if they agree with each other. An error says
+// that the topology is too large with these topics, or that it does not pass Check. It wraps kerr.StreamsInvalidTopology.
 func Resolve(t *Topology, partitionsOf PartitionsOf) (*Layout, error) {
 	l := &Layout{Partitions: map[string]int32{}}
 	l.countSources(t, partitionsOf)
@@ -56,12 +59,17 @@ func Resolve(t *Topology, partitionsOf PartitionsOf) (*Layout, error) {
 	if err := l.countRepartitionTopics(t); err != nil {
 		return nil, err
 	}
-	l.copartition(t) // topics that are joined with each other need the same count
+	derived := l.adoptExistingCounts(t, partitionsOf)
+	l.copartition(t, derived) // topics that are joined with each other need the same count
 	if l.Problem != nil {
 		return l, nil
 	}
 	if err := l.countTasks(t); err != nil {
 		return nil, err
+	}
+	l.checkKeptCounts(t, derived, partitionsOf)
+	if l.Problem != nil {
+		return l, nil
 	}
 	l.compareInternalTopics(t, partitionsOf)
 	return l, nil
@@ -147,8 +155,7 @@ func (l *Layout) compareInternalTopics(t *Topology, partitionsOf PartitionsOf) {
 			missing = append(missing, topic)
 			names = append(names, name)
 		case found != topic.Partitions:
-			l.fail(IncorrectlyPartitionedTopics, "Existing topic %s has different number of partitions: expected %d, found %d",
-				name, topic.Partitions, found)
+			l.Problem = differentCount(name, topic.Partitions, found)
 			return
 		}
 	}
@@ -156,6 +163,11 @@ func (l *Layout) compareInternalTopics(t *Topology, partitionsOf PartitionsOf) {
 		l.Missing = missing
 		l.fail(MissingInternalTopics, "Internal topics are missing: %s", Summarize(names))
 	}
+}
+
+func differentCount(topic string, expected, found int32) *Status {
+	const text = "Existing topic %s has different number of partitions: expected %d, found %d"
+	return &Status{IncorrectlyPartitionedTopics, fmt.Sprintf(text, topic, expected, found)}
 }
 
 // Summarize lists the first topics and counts the rest, in the words of Kafka.

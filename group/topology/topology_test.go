@@ -51,6 +51,16 @@ func numbered(topic string) (int32, bool) {
 	return int32(n), err == nil
 }
 
+// thirteenSubtopologies has the topics that Kafka 4.3.1 creates. It visits subtopology 11 before subtopology 10. So s3 gets the
+// count of the table b3, and not that of a6.
+func thirteenSubtopologies() *Topology {
+	return parse(append(slices.Repeat([]string{"c3"}, 10), "a6 >r3", "<r3* b3* +table3 >s3", "<s3 +log3")...)
+}
+
+func differs(topic string, expected, found int) string {
+	return fmt.Sprintf("status 2 Existing topic %s has different number of partitions: expected %d, found %d", topic, expected, found)
+}
+
 func TestResolve(t *testing.T) {
 	for _, c := range []struct {
 		what     string
@@ -73,6 +83,26 @@ func TestResolve(t *testing.T) {
 		{"an unequal own count", parse("a4* <r=3* >r"),
 			"status 2 Number of partitions [3] of repartition topic [r] doesn't match number of partitions [4] of the source topic."},
 		{"an old changelog", parse("a4 +absent +log2"), "status 2 Existing topic log2 has different number of partitions: expected 4, found 2"},
+
+		{"a join of two topics that a source has outgrown", parse("a4 >r3", "b3 >s3", "<r3* <s3* +log3"), "tasks [4 3 3]"},
+		{"the counts of Kafka with 13 subtopologies", thirteenSubtopologies(), "tasks [3 3 3 3 3 3 3 3 3 3 6 3 3]"},
+		{"a topic that is larger than its source", parse("a2 >r3", "<r3 +log3"), "tasks [2 3]"},
+		{"a topic that its source has outgrown", parse("a4 >r3", "<r3 +log3"), "tasks [4 3]"},
+		{"a new store", parse("a6 >r3", "<r3* b3* >s3", "<s3 +log3 +new"), "tasks [6 3 3] new=3"},
+		{"a new topic in a join", parse("a4 >r3", "b4 >s", "<r3* <s*"), "tasks [4 4 3] s=3"},
+		{"a deleted topic", parse("a6 >r3", "<r3* b3* >s", "<s +log3"), "tasks [6 3 3] s=3"},
+		{"deleted topics of a join", parse("a2 >r", "b2 >s", "<r* <s* +log3"), "tasks [2 2 3] r=3 s=3"},
+		{"a creation that was interrupted", parse("a6 >r3", "<r3* b3* >s", "<s +log6"), "tasks [6 3 6] s=6"},
+
+		{"a joined topic that has grown alone", parse("a3 >r4", "b3 >s3", "<r4* <s3* +log4"), differs("s3", 4, 3)},
+		{"a joined source that has grown", parse("a3 >r3", "<r3* b4* +log4"), differs("r3", 4, 3)},
+		{"a changelog with too few partitions", parse("a4 >r4", "<r4 +log3"), differs("log3", 4, 3)},
+		{"a changelog with too many partitions", parse("a4 >r3", "<r3 +log4"), differs("log4", 3, 4)},
+		{"another own count", parse("a3 >r3", "<r3=4"), differs("r3", 4, 3)},
+		{"a deleted topic that its source had outgrown", parse("a4 >r", "<r +log3"), differs("log3", 4, 3)},
+		{"a deleted topic beside another input", parse("a2 >r", "<r b2 +log3"), differs("log3", 2, 3)},
+		{"a grown table that is its own changelog", parse("a4 +a4 >r3", "<r3 +log3"), differs("r3", 4, 3)},
+		{"merged inputs that have grown apart", parse("a4 >r3", "<r3 b4 +log"), differs("r3", 4, 3)},
 	} {
 		l, err := Resolve(c.topology, numbered)
 		if err := errors.Join(err, c.topology.Check()); err != nil {
