@@ -59,6 +59,26 @@ func TestRecordThatFitsOnlyAtTheBestLevel(t *testing.T) {
 	})
 }
 
+// A copy has more headers than its record. The partitions of the target have three leaders, so two copies go to other brokers.
+func TestCopiesExceedTheLimitOfCompressedRecords(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, append(three(), simulator.Property("max.decompressed.message.bytes", "1000")))
+		producer := c.newClient(kgo.ProducerBatchCompression(kgo.SnappyCompression()))
+		const records = 12
+		for i := range records {
+			c.must(producer.ProduceSync(c.ctx, &kgo.Record{Topic: "in", Key: []byte{byte(i)}, Value: make([]byte, 990)}).FirstErr())
+		}
+		partitions := map[int32]bool{}
+		for _, r := range c.read("out", records) {
+			partitions[r.Partition] = true
+		}
+		if len(partitions) != 3 {
+			t.Errorf("the copies are only in the partitions %v", partitions)
+		}
+	})
+}
+
 func TestClientCannotSendAnOversizeBatch(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

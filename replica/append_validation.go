@@ -32,7 +32,6 @@ func leaderRules(tp protocol.TopicPartition, cfg *config.Topic, req AppendReques
 		ProduceVersion:  req.ProduceVersion,
 		Partition:       tp,
 		MaxMessageBytes: cfg.MaxMessageBytes,
-		MaxRecordBytes:  cfg.MaxRecordBytes,
 		SegmentBytes:    cfg.SegmentBytes,
 		Compacted:       cfg.Compact,
 		TimestampType:   record.TimestampType(cfg.MessageTimestampType),
@@ -43,6 +42,10 @@ func leaderRules(tp protocol.TopicPartition, cfg *config.Topic, req AppendReques
 		TargetLevel:     record.DefaultLevel,
 		Full:            cfg.FullValidation,
 		BuiltHere:       req.Writer.isThisBroker(),
+	}
+	// The limit of a compressed record is for producers. A broker copies records that a topic has accepted, and adds headers.
+	if !req.Writer.isBroker() {
+		rules.MaxRecordBytes = cfg.MaxRecordBytes
 	}
 	if codec, ok := record.ParseCodec(cfg.CompressionType); ok { // "producer" is not a codec
 		rules.TargetCodec = codec

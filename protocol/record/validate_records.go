@@ -76,10 +76,9 @@ func (r *LeaderRules) outOfRange(timestamp int64) bool {
 	return timestamp-r.NowMS > r.AfterMaxMS
 }
 
-// limitsRecords reports whether MaxRecordBytes applies. It applies only to compressed batches that have arrived in a Produce
-// request.
+// limitsRecords reports whether MaxRecordBytes applies. It applies only to compressed batches from clients.
 func (r *LeaderRules) limitsRecords(codec Codec) bool {
-	return r.MaxRecordBytes > 0 && codec != None && r.Origin == Client && !r.BuiltHere
+	return r.MaxRecordBytes > 0 && codec != None && r.Origin == Client
 }
 
 // findOversizedRecord checks each record against MaxRecordBytes. Each record begins with its size, which can be trusted because

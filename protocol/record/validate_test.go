@@ -166,7 +166,6 @@ func TestValidateLimitsRecords(t *testing.T) {
 		{"a wrapper", set, rules(produceVersion(2)), 1022, kerr.InvalidRecord},
 		{"not compressed", batch(None), rules(target(Gzip)), 1007, nil},
 		{"from a coordinator", batch(LZ4), rules(coordinator, full), 1007, nil},
-		{"built here", batch(LZ4), rules(target(Gzip), func(r *LeaderRules) { r.BuiltHere = true }), 1007, nil},
 	} {
 		for limit, want := range map[int32]error{c.size: nil, c.size - 1: c.err} {
 			c.rules.MaxRecordBytes = limit

@@ -101,3 +101,25 @@ func TestCreatedDeadLetterTopicIsAsSafeAsItsSource(t *testing.T) {
 		}
 	})
 }
+
+// The two partitions have different leaders, so one of them sends its letter to another broker.
+func TestLetterExceedsTheLimitOfCompressedRecords(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, 2, nil, simulator.Brokers(2))
+		settings := map[string]*string{groupconfig.TopicEnable: new("true"), "max.decompressed.message.bytes": new("1000")}
+		_, err := c.admin.CreateTopic(c.ctx, 1, 2, settings, "dlq.jobs")
+		c.must(err)
+		c.configure("errors.deadletterqueue.topic.name=dlq.jobs", "errors.deadletterqueue.copy.record.enable=true")
+		value := make([]byte, 600<<10) // the letter of such a large record stays compressed
+		c.produceOne(0, record.Snappy, value)
+		c.produceOne(1, record.Snappy, value)
+		c.work(1, func(*kgo.Record) kgo.AckStatus { return kgo.AckReject })
+		poll.Until(c, "a lag of 0", func() bool { return c.lag() == 0 })
+		for _, letter := range c.read("dlq.jobs", 2) {
+			if len(letter.Value) != len(value) {
+				t.Errorf("a letter has %d bytes and the headers %q", len(letter.Value), letter.Headers)
+			}
+		}
+	})
+}
