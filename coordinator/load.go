@@ -52,9 +52,7 @@ func (r *Runtime[M, A]) awaitReplicas(p *Partition[M, A]) error {
 		r.logger.Warn(message, "partition", p.Number, "epoch", p.Epoch)
 	})
 	defer late.Stop()
-	done := make(chan error, 1)
-	r.cfg.Log.NotifyCommitted(p.Number, p.Epoch, func(err error) { done <- err })
-	return async.Result(p.ctx, done)
+	return p.awaitCommitted(p.ctx)
 }
 
 // tryLoad makes one attempt to load a partition. It may have to wait, because only a few loads run at a time.

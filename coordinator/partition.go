@@ -2,9 +2,12 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // Partition is one partition of a coordinator's internal topic, such as __consumer_offsets, while this broker leads it. Each key in
@@ -75,6 +78,27 @@ func (p *Partition[M, A]) afterLoaded(f func()) {
 	if phase == serving {
 		f()
 	}
+}
+
+// AwaitReplicas waits until all in-sync replicas have the records that are in the log now. The error is kerr.RequestTimedOut after
+// Config.AppendTimeout, kerr.NotCoordinator if the leadership ends first, or one of Log.NotifyCommitted.
+func (p *Partition[M, A]) AwaitReplicas() error {
+	ctx, cancel := context.WithTimeout(p.ctx, p.runtime.cfg.AppendTimeout)
+	defer cancel()
+	err := p.awaitCommitted(ctx)
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		return kerr.RequestTimedOut
+	case errors.Is(err, context.Canceled):
+		return kerr.NotCoordinator
+	}
+	return err
+}
+
+func (p *Partition[M, A]) awaitCommitted(ctx context.Context) error {
+	done := make(chan error, 1)
+	p.runtime.cfg.Log.NotifyCommitted(p.Number, p.Epoch, func(err error) { done <- err })
+	return async.Result(ctx, done)
 }
 
 // Go calls f in a goroutine that Runtime.Stop waits for. The context ends with the leadership. If the leadership

@@ -92,8 +92,9 @@ func (g *group) Written(now time.Time, w coordinator.Write, base int64, err erro
 		fx.Do(commit.asResponse())
 	case *copyWrite:
 		g.copiesWritten(now, w, base, offsetCommitError(err), fx)
-	case *tombstones: // no request waits for them, so there is no response
+	case *tombstones:
 		g.keepKeysIfDeletionFailed(w, err)
+		w.respond(err, fx)
 	case *downgradeWrite:
 		g.keepKeysIfDeletionFailed(&w.tombstones, err)
 	default: // a write of the membership

@@ -24,7 +24,7 @@ func (g *group) delete(now time.Time, fx *effects) error {
 		if s.busy { // for example, a write is under way
 			return errLoading // makes the client try again
 		}
-		g.erase(now, fx)
+		g.erase(now, nil, fx)
 		return nil
 	case Dead:
 		return kerr.GroupIDNotFound
@@ -34,8 +34,11 @@ func (g *group) delete(now time.Time, fx *effects) error {
 
 // erase carries out an operator's deletion of a group without members. It removes the offsets, and the copies that are not in a drill.
 // A drill is a test of a fail-over, and needs its copies to restore the offsets when it ends.
-func (g *group) erase(now time.Time, fx *effects) {
+//
+// response runs when the tombstones are written. It must be nil for a group that may have no records, because nothing is written then.
+func (g *group) erase(now time.Time, response durableResponse, fx *effects) {
 	t := g.removeFromMemory(now, g.offsets.partitions()) // t collects the tombstones
+	t.response = response
 	g.dropCopiesUnlessInDrill(t)
 	g.end(t, fx)
 }

@@ -66,14 +66,11 @@ func (j *shareJob) passResultsToGroup(e *groupEntry) {
 		j.abandon()
 		return
 	}
-	mustDeleteGroup := j.owner.endJob(now, j, &fx)
-	if !mustDeleteGroup {
-		e.End(&fx) // endJob has arranged an operatorResponse, if an operator waits
-		return
+	mustDeleteGroup := j.owner.endJob(now, j, &fx) // otherwise it arranges an operatorResponse, if an operator waits
+	if mustDeleteGroup {
+		g.erase(now, deletionResponse{j}, &fx) // only an operator's job deletes the group
 	}
-	g.erase(now, &fx)
-	e.End(&fx)               // gives the tombstones to the log
-	j.respondToOperator(nil) // only an operator's job deletes the group
+	e.End(&fx)
 }
 
 // belongsTo reports whether the entry still has the share group that began the job, and not a later group with the same id.

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -102,12 +103,23 @@ type shareLab struct {
 	states *fakeShareStates
 	group  string
 	epoch  int32
+
+	awaitsReplicas atomic.Bool // see committedLog
 }
 
-// committedLog is a log whose loads need not wait for replicas.
-type committedLog struct{ *coordinatortest.Log }
+// committedLog is a log whose loads need not wait for replicas, unless awaitsReplicas is set.
+type committedLog struct {
+	*coordinatortest.Log
+	awaitsReplicas *atomic.Bool
+}
 
-func (committedLog) NotifyCommitted(_, _ int32, done func(error)) { done(nil) }
+func (l committedLog) NotifyCommitted(partition, epoch int32, done func(error)) {
+	if l.awaitsReplicas.Load() {
+		l.Log.NotifyCommitted(partition, epoch, done)
+		return
+	}
+	done(nil)
+}
 
 func shareBubble(t *testing.T, test func(*shareLab), change ...func(*Settings)) {
 	synctest.Test(t, func(t *testing.T) {
@@ -115,7 +127,7 @@ func shareBubble(t *testing.T, test func(*shareLab), change ...func(*Settings)) 
 		w.levels[feature.Share], w.settings.Share.AssignmentInterval = 1, 0
 		w.setTopic("t", 2)
 		l := &shareLab{world: w, states: &fakeShareStates{states: map[state.Key]state.Summary{}}, group: groupIn(0)}
-		l.lab = newLabOver(t, log, committedLog{log}, append(change, func(s *Settings) { s.Env = w.environment() })...)
+		l.lab = newLabOver(t, log, committedLog{log, &l.awaitsReplicas}, append(change, func(s *Settings) { s.Env = w.environment() })...)
 		l.shares = NewShares(l.c, l.states)
 		defer l.stop()
 		l.failOver()

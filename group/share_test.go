@@ -283,6 +283,36 @@ func TestDeleteShareOffsetsAndGroup(t *testing.T) {
 	})
 }
 
+func TestDeletionOfAShareGroupWaitsForItsTombstones(t *testing.T) {
+	for name, test := range map[string]struct {
+		refusal error // of the tombstones
+		then    func(*shareLab)
+		want    error
+	}{
+		"the replicas get them": {then: func(l *shareLab) { l.log.Acknowledge(nil, false) }},
+		"the replicas are late": {then: func(*shareLab) { time.Sleep(time.Minute) }, want: kerr.CoordinatorNotAvailable},
+		"the leader changes":    {then: func(l *shareLab) { l.follows(0, l.epoch+1) }, want: kerr.NotCoordinator},
+		"the disk fails":        {refusal: kerr.KafkaStorageError, want: kerr.NotCoordinator},
+	} {
+		shareBubble(t, func(l *shareLab) {
+			is(l.t, "alter", l.alter("t", 0, 5), nil)
+			l.states.set(nil, true)
+			result := make(chan error, 1)
+			go func() { result <- l.shares.Delete(l.t.Context(), l.group) }()
+			synctest.Wait() // only the tombstones are left to write
+			l.awaitsReplicas.Store(true)
+			l.log.Hold(true)
+			l.log.Refuse(test.refusal)
+			l.states.set(nil, false)
+			if test.then != nil {
+				l.same(name+": early responses", len(result), 0)
+				test.then(l)
+			}
+			is(l.t, name, <-result, test.want)
+		})
+	}
+}
+
 // The memory that share groups count is about what they take on the heap.
 func TestShareMemorySize(t *testing.T) {
 	race.Skip(t, "it measures memory")

@@ -85,9 +85,21 @@ type tombstones struct {
 	copyKeys       [][]byte                  // the keys of the offsets that a mirror has copied from another cluster
 	membershipKeys [][]byte                  // the keys of the records about the group's members and their assignments
 	timeMS         int64
+	response       durableResponse // runs when the write has ended; nil if no request waits for it
 }
 
 func (w *tombstones) empty() bool { return len(w.offsets)+len(w.copyKeys)+len(w.membershipKeys) == 0 }
+
+// respond passes the result of the write to the request that waits for it, if there is one.
+func (w *tombstones) respond(err error, fx *effects) {
+	switch {
+	case w.response == nil:
+	case err != nil:
+		respondWithError(w.response, err, fx)
+	default:
+		fx.Do(w.response)
+	}
+}
 
 func (w *tombstones) Size() int {
 	n := 0
@@ -100,8 +112,8 @@ func (w *tombstones) Size() int {
 	return n
 }
 
-// Kind makes the write unacknowledged, like acks=0: it is done when the leader has it. No client waits
-// for tombstones. As in Kafka, they are written even if too few replicas are in sync.
+// Kind makes the write unacknowledged, like acks=0: it is done when the leader has it. As in Kafka, tombstones are
+// written even if too few replicas are in sync.
 func (w *tombstones) Kind() coordinator.Kind { return coordinator.Kind{Unacknowledged: true} }
 
 func (w *tombstones) AppendTo(b *coordinator.BatchBuilder) {
