@@ -23,6 +23,7 @@ type GroupLag struct {
 	// The lag leaves out these partitions, because only the consumers know where they would begin.
 	Uncommitted map[string]Uncommitted
 	Err         error // why the committed offsets are missing
+	offsetErr   error // why the committed offset of a single partition is missing; only LagsAt sets it
 	complete    bool  // no committed offset and no end offset is unknown; deleted topics do not count
 }
 

@@ -24,7 +24,7 @@ const groupsPerRequest = 200
 // return all topics with their leaders. It is called only if a group has offsets.
 //
 // LagsAt first fetches the committed offsets, and then lists the start and end offsets of their topics. It retries no request,
-// leaves out the members, and does not sort the partitions.
+// leaves out the members, and does not sort the partitions. The error says why the lag of some partitions is unknown.
 func LagsAt(
 	ctx context.Context, client *kgo.Client, groups []Group, metadata func(context.Context) (*kmsg.MetadataResponse, error),
 ) ([]GroupLag, error) {
@@ -58,8 +58,8 @@ func LagsAt(
 		logs.readBounds(ctx, client, cluster, topics)
 	}
 	for i := range lags {
-		// Only an error of the whole group marks its lag as incomplete here. An error of a single partition does not.
-		lags[i].complete = lags[i].Err == nil
+		lags[i].complete = lags[i].Err == nil && lags[i].offsetErr == nil
+		logs.fail(lags[i].offsetErr)
 	}
 	logs.fillIn(lags) // gives each partition its end offset
 	return lags, logs.err
@@ -71,11 +71,17 @@ type namedLag struct {
 	*GroupLag
 }
 
-// add adds a committed offset. It does nothing if the group or the partition has an error, or there is no offset.
+// add adds a committed offset, or the error of its partition. It does nothing if the group has an error, or there is no offset.
 func (g namedLag) add(topic string, partition int32, code int16, offset int64) {
-	if g.Err == nil && code == 0 && offset >= 0 {
-		g.Partitions = append(g.Partitions, PartitionLag{Topic: topic, Partition: partition, Committed: offset, End: diagnose.Unknown})
+	err := kerr.ErrorForCode(code)
+	switch {
+	case g.Err != nil, isDeleted(err), err == nil && offset < 0:
+		return
+	case err != nil:
+		g.offsetErr = &PartitionError{Topic: topic, Partition: partition, Err: err}
+		offset = diagnose.Unknown
 	}
+	g.Partitions = append(g.Partitions, PartitionLag{Topic: topic, Partition: partition, Committed: offset, End: diagnose.Unknown})
 }
 
 // withTopicNames limits an OffsetFetch request to the versions whose responses identify topics by name.
@@ -157,9 +163,11 @@ func (l *lagLogs) readBounds(ctx context.Context, client *kgo.Client, metadata *
 		}
 		delete(l.deleted, topic)
 		for _, p := range t.Partitions {
-			if p.Leader >= 0 {
-				led.add(p.Leader, topic, p.Partition)
+			if p.Leader < 0 {
+				l.fail(&PartitionError{Topic: topic, Partition: p.Partition, Err: kerr.LeaderNotAvailable})
+				continue
 			}
+			led.add(p.Leader, topic, p.Partition)
 		}
 		portionSize += len(t.Partitions)
 		topicsDone++

@@ -10,7 +10,7 @@ type lagLogs struct {
 	// offsets in the topic has left to read.
 	totalsByTopic map[string]Uncommitted
 	deleted       map[string]bool // the topics that no longer exist
-	err           error           // why some brokers have given no offsets
+	err           error           // why some offsets are unknown
 }
 
 type logBounds struct{ start, end int64 }
@@ -19,11 +19,16 @@ func newLagLogs() *lagLogs {
 	return &lagLogs{bounds: map[topicPartition]logBounds{}, totalsByTopic: map[string]Uncommitted{}, deleted: map[string]bool{}}
 }
 
+// fail keeps the first error that is not nil.
+func (l *lagLogs) fail(err error) {
+	if l.err == nil {
+		l.err = err
+	}
+}
+
 // add adds the logs of further topics.
 func (l *lagLogs) add(logs Logs) {
-	if l.err == nil {
-		l.err = logs.Err
-	}
+	l.fail(logs.Err)
 	for topic, partitions := range logs.Ends {
 		if isDeleted(partitions[-1].Err) { // an error of the whole topic is stored under partition −1
 			l.deleted[topic] = true

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"errors"
 	"reflect"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin/admintest"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
@@ -44,6 +46,42 @@ func TestLagOfGroup(t *testing.T) {
 		if g.Total() != test.total || g.complete != test.complete {
 			t.Errorf("%s: got %d, %t, want %d, %t", test.name, g.Total(), g.complete, test.total, test.complete)
 		}
+	}
+}
+
+// The group is 10 records behind in each of two partitions.
+func TestLagsAtReportsErrorsOfPartitions(t *testing.T) {
+	for want, amend := range map[*kerr.Error]func(kmsg.Response){
+		kerr.UnstableOffsetCommit: func(resp kmsg.Response) {
+			if r, ok := resp.(*kmsg.OffsetFetchResponse); ok {
+				r.Groups[0].Topics[0].Partitions[1].ErrorCode = kerr.UnstableOffsetCommit.Code
+			}
+		},
+		kerr.LeaderNotAvailable: func(resp kmsg.Response) {
+			if r, ok := resp.(*kmsg.MetadataResponse); ok && len(r.Topics) > 0 {
+				r.Topics[0].Partitions[1].Leader = -1
+			}
+		},
+	} {
+		t.Run(want.Message, func(t *testing.T) {
+			mock := &admintest.Cluster{Size: admintest.Size{Brokers: 3, Topics: 1, PartitionsPerTopic: 2, Groups: 1}, Amend: amend}
+			defer mock.Stop()
+			if err := mock.Start(); err != nil {
+				t.Fatal(err)
+			}
+			client, err := kgo.NewClient(kgo.SeedBrokers(mock.Address()))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer client.Close()
+			metadata := func(ctx context.Context) (*kmsg.MetadataResponse, error) {
+				return kmsg.NewPtrMetadataRequest().RequestWith(ctx, client)
+			}
+			lags, err := LagsAt(t.Context(), client, []Group{{Name: "group-000000"}}, metadata)
+			if lag := lags[0]; !errors.Is(err, want) || lag.Total() != 10 || lag.complete || len(lag.Partitions) != 2 {
+				t.Errorf("got %+v and the error %v", lag, err)
+			}
+		})
 	}
 }
 

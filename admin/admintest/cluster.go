@@ -25,6 +25,8 @@ type Cluster struct {
 	Size
 	// Hook is called before each response, unless it is nil. Set it before Start.
 	Hook func(broker int, req kmsg.Request)
+	// Amend can change each response, unless it is nil. Set it before Start.
+	Amend func(resp kmsg.Response)
 	// Listen, unless it is nil, opens the port of a broker on a simulated network. Its host must be 127.0.0.1.
 	Listen func() (net.Listener, error)
 
@@ -121,6 +123,9 @@ func (c *Cluster) serve(broker int, in io.Reader, out io.Writer) error {
 	resp := c.respond(broker, req)
 	if resp == nil { // the mock does not implement this API
 		return errors.ErrUnsupported
+	}
+	if c.Amend != nil {
+		c.Amend(resp)
 	}
 	resp.SetVersion(req.GetVersion())
 	reply = resp.AppendTo(reply)
