@@ -164,6 +164,11 @@ func (e *Existing) checkUnchanged(ctx context.Context, zk *session.Client) error
 	if err != nil {
 		return err
 	}
+	return e.checkSame(t)
+}
+
+// checkSame is checkUnchanged for a tree that the caller has just opened.
+func (e *Existing) checkSame(t *treeReader) error {
 	current := &Existing{nodes: t.trunk}
 	if err := current.readClusterID(); err != nil {
 		return err

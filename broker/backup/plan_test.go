@@ -159,6 +159,26 @@ func TestRebuildWithoutBackup(t *testing.T) {
 }
 
 // A log that never had a record does not say its topic's id. The next host may have the records.
+// The user can take any time to agree to a plan.
+func TestRestoreNoticesABrokerThatStartsDuringTheQuestion(t *testing.T) {
+	for path, want := range map[string]string{"/brokers/ids/1": "stop all brokers", "/controller_epoch": "meanwhile"} {
+		s := newSite(t)
+		s.restore()
+		s.log(1, "later-0", idB, 3)
+		plan := s.plan(1)
+		s.put(path, "77")
+		empty := content{Summary: Summary{Cluster: "abc"}}.snapshot(t)
+		for name, err := range map[string]error{
+			"rebuild": plan.Rebuild(t.Context(), s.zk, s.disk, keepAll),
+			"restore": Restore(t.Context(), s.zk, empty, plan.existing),
+		} {
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("the %s after a write to %s ends with %v", name, path, err)
+			}
+		}
+	}
+}
+
 func TestRebuildBeginsWithEmptyLogs(t *testing.T) {
 	s := newSite(t)
 	for _, broker := range []int32{1, 2} {

@@ -27,6 +27,9 @@ func (p *Plan) Rebuild(ctx context.Context, zk *session.Client, fsys vfs.FS, con
 	if err != nil {
 		return err
 	}
+	if err := p.existing.checkUnchanged(ctx, zk); err != nil {
+		return err
+	}
 	// From m.begin to m.finish, a marker replaces the cluster's id in ZooKeeper, so that no broker starts with half of the state.
 	m := marker{Source: fromLogs, Cluster: p.Cluster, Epoch: p.newEpoch}
 	if err := m.begin(ctx, zk); err != nil {

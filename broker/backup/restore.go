@@ -55,6 +55,9 @@ func Restore(ctx context.Context, zk *session.Client, backup *Snapshot, existing
 	if err != nil {
 		return err
 	}
+	if err := existing.checkSame(oldTree); err != nil {
+		return err
+	}
 	// From begin to finish, a marker replaces the cluster's id in ZooKeeper, so that no broker starts on a half-written state.
 	newMarker := marker{Source: fromFile, Cluster: backup.Cluster, Epoch: epoch}
 	if err := newMarker.begin(ctx, zk); err != nil {

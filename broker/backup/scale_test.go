@@ -154,6 +154,15 @@ func TestLargeZnodesAreReadInSmallResponses(t *testing.T) {
 	}
 }
 
+func surveyed(t *testing.T, zk *session.Client) *Existing {
+	t.Helper()
+	existing, err := Survey(t.Context(), zk)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return existing
+}
+
 // The response to any write can be lost. The client then sends it again.
 func TestRestoreSurvivesLostResponses(t *testing.T) {
 	s := manyTopics(3, 2).snapshot(t)
@@ -162,7 +171,7 @@ func TestRestoreSurvivesLostResponses(t *testing.T) {
 	for round := range 4 {
 		var multis atomic.Int64
 		relay.LoseResponse(func(op zkproto.Op) bool { return op == zkproto.OpMulti && multis.Add(1) == int64(round) })
-		if err := Restore(t.Context(), zk, s, &Existing{}); err != nil || take(t, zk).Topics != 3 {
+		if err := Restore(t.Context(), zk, s, surveyed(t, zk)); err != nil || take(t, zk).Topics != 3 {
 			t.Fatalf("after the loss of response %d: %v", round, err)
 		}
 	}
@@ -229,7 +238,7 @@ func TestBackupAndRestoreWithoutMultiRead(t *testing.T) {
 	if text(saved.nodes) != text(cluster.nodes) {
 		t.Fatalf("the backup has\n%s", text(saved.nodes))
 	}
-	if err := Restore(t.Context(), zk, saved.snapshot(t), &Existing{}); err != nil {
+	if err := Restore(t.Context(), zk, saved.snapshot(t), surveyed(t, zk)); err != nil {
 		t.Fatal(err)
 	}
 	restored := take(t, zk).nodes
