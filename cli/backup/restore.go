@@ -160,6 +160,8 @@ func restoreBackup(ctx context.Context, cmd *cobra.Command, settings *config.Set
 	ctx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
 	replace := func(q broker.RestoreQuestion) error {
 		erase()
+		resume := progress.Pause(ctx) // the user can take any time
+		defer resume()
 		there := "the rest of a cluster" // the remains of one: ZooKeeper has data, but no cluster id
 		if q.Existing != "" {
 			there = fmt.Sprintf("cluster %s with %s", q.Existing, text.Count(q.Topics, "topic"))
@@ -195,6 +197,8 @@ func rebuild(ctx context.Context, cmd *cobra.Command, settings *config.Settings,
 	ctx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
 	confirm := func(plan broker.RebuildPlan) error {
 		erase()
+		resume := progress.Pause(ctx) // the user can take any time, also to read the plan in a pager
+		defer resume()
 		done = plan
 		if err := showPlan(cmd, plan); err != nil {
 			return err

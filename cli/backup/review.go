@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -34,7 +35,10 @@ var pendingActions = map[diagnose.PendingKind]string{
 // reviewRestore records the decisions of --confirm and --discard. Without these flags, it lists the topics that wait for a decision.
 func reviewRestore(ctx context.Context, cmd *cobra.Command, settings *config.Settings, o restoreOptions) error {
 	if len(o.discard) > 0 {
-		if err := cmdline.Agree(cmd, "Delete the stray logs of %s for ever?", text.Count(len(o.discard), "topic")); err != nil {
+		resume := progress.Pause(ctx) // the user can take any time
+		err := cmdline.Agree(cmd, "Delete the stray logs of %s for ever?", text.Count(len(o.discard), "topic"))
+		resume()
+		if err != nil {
 			return err
 		}
 	}

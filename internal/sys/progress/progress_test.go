@@ -32,6 +32,23 @@ func TestTimeoutLimitsEachStep(t *testing.T) {
 	})
 }
 
+func TestPauseStopsAllTimeouts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		outer, cancelOuter := WithTimeout(t.Context(), time.Second)
+		defer cancelOuter()
+		inner, cancelInner := WithTimeout(outer, time.Minute)
+		defer cancelInner()
+		resume := Pause(inner)
+		time.Sleep(time.Hour)
+		resume()
+		resumed := time.Now()
+		<-inner.Done()
+		if took := time.Since(resumed); took != time.Second {
+			t.Errorf("the context ends %v after the pause", took)
+		}
+	})
+}
+
 func TestTimeoutEndsWithItsParent(t *testing.T) {
 	parent, cancelParent := context.WithCancel(t.Context())
 	ctx, cancel := WithTimeout(parent, time.Hour)

@@ -11,24 +11,34 @@ import (
 //
 // A loop that retries such work after an error needs its own limit. If each attempt reports progress, the timeout never comes.
 func WithTimeout(parent context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
-	c := &movingDeadline{Context: parent, done: make(chan struct{}), deadline: time.Now().Add(timeout)}
-	timer := time.AfterFunc(timeout, func() { c.end(context.DeadlineExceeded) })
+	c := &movingDeadline{Context: parent, done: make(chan struct{}), timeout: timeout, deadline: time.Now().Add(timeout)}
+	c.timer = time.AfterFunc(timeout, func() { c.end(context.DeadlineExceeded) })
 	detach := context.AfterFunc(parent, func() { c.end(parent.Err()) })
 	if err := parent.Err(); err != nil { // AfterFunc runs in another goroutine, but the caller must see this at once
 		c.end(err)
 	}
-	ctx := Listen(c, func(Step) { // runs at each Report
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if c.err == nil {
-			c.deadline = time.Now().Add(timeout)
-			timer.Reset(timeout)
-		}
-	})
+	ctx := Listen(context.WithValue(c, timeoutKey{}, c), func(Step) { c.restart() }) // runs at each Report
 	return ctx, func() {
 		c.end(context.Canceled)
 		detach()
-		timer.Stop()
+		c.timer.Stop()
+	}
+}
+
+type timeoutKey struct{}
+
+// Pause stops the timeouts that [WithTimeout] has given to ctx, for a wait that is no work, such as a question to the user. resume
+// restarts them. The work must neither use ctx nor report progress in between.
+func Pause(ctx context.Context) (resume func()) {
+	c, found := ctx.Value(timeoutKey{}).(*movingDeadline)
+	if !found {
+		return func() {}
+	}
+	c.timer.Stop()
+	resumeOuter := Pause(c.Context)
+	return func() {
+		resumeOuter()
+		c.restart()
 	}
 }
 
@@ -36,7 +46,9 @@ func WithTimeout(parent context.Context, timeout time.Duration) (context.Context
 // DeadlineExceeded.
 type movingDeadline struct {
 	context.Context
-	done chan struct{}
+	done    chan struct{}
+	timeout time.Duration
+	timer   *time.Timer
 
 	mu       sync.Mutex
 	deadline time.Time
@@ -59,6 +71,15 @@ func (c *movingDeadline) Deadline() (time.Time, bool) {
 		return outer, true
 	}
 	return c.deadline, true
+}
+
+func (c *movingDeadline) restart() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.err == nil {
+		c.deadline = time.Now().Add(c.timeout)
+		c.timer.Reset(c.timeout)
+	}
 }
 
 func (c *movingDeadline) end(err error) {
