@@ -65,15 +65,7 @@ func TestLagsAtReportsErrorsOfPartitions(t *testing.T) {
 	} {
 		t.Run(want.Message, func(t *testing.T) {
 			mock := &admintest.Cluster{Size: admintest.Size{Brokers: 3, Topics: 1, PartitionsPerTopic: 2, Groups: 1}, Amend: amend}
-			defer mock.Stop()
-			if err := mock.Start(); err != nil {
-				t.Fatal(err)
-			}
-			client, err := kgo.NewClient(kgo.SeedBrokers(mock.Address()))
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer client.Close()
+			client := startMock(t, mock)
 			metadata := func(ctx context.Context) (*kmsg.MetadataResponse, error) {
 				return kmsg.NewPtrMetadataRequest().RequestWith(ctx, client)
 			}

@@ -49,7 +49,19 @@ func TestFilterHasKafkasNameOfNotReady(t *testing.T) {
 			filters <- list.StatesFilter
 		}
 	}}
-	defer mock.Stop()
+	client := startMock(t, mock)
+	if _, err := ListGroups(t.Context(), client, "notready"); err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprint(<-filters); got != "[notready not_ready]" {
+		t.Errorf("the filter is %s", got)
+	}
+}
+
+// startMock starts a mock for the duration of the test, and returns a client of it.
+func startMock(t *testing.T, mock *admintest.Cluster) *kgo.Client {
+	t.Helper()
+	t.Cleanup(mock.Stop)
 	if err := mock.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -57,11 +69,6 @@ func TestFilterHasKafkasNameOfNotReady(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer client.Close()
-	if _, err := ListGroups(t.Context(), client, "notready"); err != nil {
-		t.Fatal(err)
-	}
-	if got := fmt.Sprint(<-filters); got != "[notready not_ready]" {
-		t.Errorf("the filter is %s", got)
-	}
+	t.Cleanup(client.Close)
+	return client
 }
