@@ -49,6 +49,15 @@ func valuesOf(r kmsg.DescribeConfigsResponseResource) map[string]string {
 	return values
 }
 
+// TopicSettings returns the named settings of a topic, by name. It lacks those that the broker does not know.
+func TopicSettings(ctx context.Context, broker kmsg.Requestor, topic string, names ...string) (map[string]string, error) {
+	found, err := describeTopics(ctx, broker, []string{topic}, names...)
+	if err == nil {
+		err = kerr.ErrorForCode(found[topic].ErrorCode)
+	}
+	return valuesOf(found[topic]), err
+}
+
 // BrokerSettings asks a broker for the named settings, or for all if no name is given. id must be that broker's id.
 // Otherwise the broker refuses with kerr.InvalidRequest.
 func BrokerSettings(

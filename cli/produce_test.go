@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 )
 
@@ -118,6 +120,53 @@ func TestKeyedInputAndNull(t *testing.T) {
 		refused(t, exit.Usage, "needs the name of a topic", "produce", "-Z", "-K:")
 		if got := run(t, "", "produce", "--help"); got.code != 0 || !strings.Contains(got.out, "--key-separator") {
 			t.Errorf("the help: exit code %d, %s%s", got.code, got.out, got.err)
+		}
+	})
+}
+
+func TestProduceNamesTheCauseOfARefusal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		useBroker(t, "max.decompressed.message.bytes=1000")
+		for _, line := range []string{
+			"topic create plain", "topic create keyed --config cleanup.policy=compact", "relay create in --route plain=#",
+			"topic create timely --config message.timestamp.before.max.ms=1000", "config alter topic in --add-config max.message.bytes=2000",
+			"produce plain", "consume plain --group g --exit",
+		} {
+			succeedLine(t, "a\n", line)
+		}
+		large := strings.Repeat("x", 1500)
+		const aboveLimit = "this record is larger than the 1000 bytes of max.decompressed.message.bytes"
+		for _, c := range []struct{ command, input, want string }{
+			{"plain --compression gzip", "small\n" + large, "line 2: topic plain: " + aboveLimit},
+			{"keyed --compression gzip --key k", large, "line 1: topic keyed: " + aboveLimit},
+			{"in --compression gzip", large, "line 1: topic in: " + aboveLimit},
+			{"keyed --format json", `{"key":"k","value":"v"}` + "\n" + `{"value":"v"}`, "line 2: topic keyed: this record has no key"},
+			{"in", large, "a relay topic also keeps some of that room"},
+			{"timely --format json", `{"value":"v","ts":1000}`, "see message.timestamp.before.max.ms"},
+			{"__consumer_offsets", "a", "only the brokers write to it"},
+		} {
+			got := run(t, c.input, strings.Fields("produce "+c.command)...)
+			if got.code != exit.Failed || !strings.Contains(got.err, c.want) {
+				t.Errorf("produce %s: exit code %d and %q, want %q", c.command, got.code, got.err, c.want)
+			}
+		}
+		succeedLine(t, large, "produce plain --compression none")
+	})
+}
+
+func TestProduceWithoutTheRightToReadSettings(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		useCluster(t, simulator.User("alice", "secret"),
+			simulator.Property("authorizer.class.name", aclAuthorizer), simulator.Property("allow.everyone.if.no.acl.found", "true"))
+		t.Setenv(connect.FileVariable, writeClientFile(t, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN",
+			`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="secret";`))
+		succeedLine(t, "", "topic create a --config max.message.bytes=5MB --config max.decompressed.message.bytes=1000")
+		succeedLine(t, "", "acl add --allow-principal User:alice --operation Write --topic a")
+		for size, want := range map[int]string{1500: "max.decompressed.message.bytes limits", 2 << 20: "so it assumes the default"} {
+			got := run(t, strings.Repeat("x", size), "produce", "a", "--compression", "gzip")
+			if got.code != exit.Failed || !strings.Contains(got.err, want) {
+				t.Errorf("with %d bytes: exit code %d and %q", size, got.code, got.err)
+			}
 		}
 	})
 }

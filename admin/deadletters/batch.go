@@ -143,5 +143,5 @@ func (p *partitionRun) commitBatch(ctx context.Context, handledBelow int64) erro
 		return err
 	}
 	err = p.commitFitting(ctx, newPosition) // also tries to shrink a record that is too large for its topic
-	return p.explainRefusal(err)
+	return p.explainRefusal(ctx, err)
 }

@@ -271,3 +271,16 @@ func TestLettersThatStopARun(t *testing.T) {
 		o.wantRecords("jobs", 0, false, "a dlq:0:2", "b dlq:0:4")
 	})
 }
+
+func TestLetterAboveTheLimitOfRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := newOffice(t)
+		limit := []admin.Property{{Name: "max.decompressed.message.bytes", Value: "1000"}}
+		o.must(admin.TopicResource("mails").Alter(t.Context(), o.cl, limit, nil))
+		o.post(letter("mails:0:0", strings.Repeat("x", 1500)))
+		err := o.resender(true).Run(t.Context())
+		if !errors.Is(err, kerr.InvalidRecord) || !strings.Contains(err.Error(), "max.decompressed.message.bytes") {
+			t.Error("the error is", err)
+		}
+	})
+}

@@ -10,6 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
 )
 
 // A letter is a record in a dead letter topic: the copy of a record that a share group (a queue) has given up. A Resender sends
@@ -85,14 +88,21 @@ func (l Letter) target() targetPartition { return targetPartition{l.Topic, l.Sou
 func (r *Resender) groupReads(t targetPartition) bool { return r.Targets.Lookup(t.topic, t.partition) }
 
 // explainRefusal improves the error with which a target has refused a transaction. A compacted topic refuses a record without a
-// key, so if the transaction had such a letter, the new error names it.
+// key, so if the target may be compacted and the transaction had such a letter, the new error names it.
 //
 // Normally the Resender skips such letters. It sends one only if it does not know that the target is compacted: the user is not
 // allowed to read the settings, or they have just changed.
-func (p *partitionRun) explainRefusal(err error) error {
+func (p *partitionRun) explainRefusal(ctx context.Context, err error) error {
 	refused, ok := errors.AsType[*produceError](err)
 	if !ok || !errors.Is(err, kerr.InvalidRecord) {
 		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
+	settings, _ := admin.TopicSettings(ctx, p.Producer, refused.topic, "cleanup.policy")
+	if policy, known := settings["cleanup.policy"]; known && !strings.Contains(policy, "compact") {
+		const reason = "it refuses a letter; see max.decompressed.message.bytes, and the relay headers if it is a relay topic"
+		return explain.For(err, reason, "topic %s", refused.topic)
 	}
 	// Only the letters to send have records, so sent[i] is the letter of p.batch.records[i].
 	sent := slices.DeleteFunc(slices.Clone(p.batch.letters), func(l Letter) bool { return !l.isToBeSent() })

@@ -44,7 +44,9 @@ var sentences = map[*kerr.Error]string{
 	kerr.RecordListTooLarge:                 "%s does not accept records of this size: see segment.bytes",
 	kerr.NotEnoughReplicas:                  "%s has fewer replicas in sync than min.insync.replicas",
 	kerr.NotEnoughReplicasAfterAppend:       "%s has fewer replicas in sync than min.insync.replicas",
-	kerr.InvalidRecord:                      "%s does not accept this record; a compacted topic needs keys",
+	kerr.InvalidTimestamp:                   "%s refuses a timestamp: see message.timestamp.before.max.ms and .after.max.ms",
+	kerr.InvalidRecord: "%s refuses a record of this batch: a compacted topic needs keys, a relay topic needs valid relay headers, " +
+		"and max.decompressed.message.bytes limits a compressed record",
 }
 
 // For turns the error of a broker into a sentence about a resource. message is the broker's error message, or "". format and

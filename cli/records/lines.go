@@ -52,7 +52,7 @@ func (l *lines) next() ([]byte, error) {
 		endsWithoutDelimiter := errors.Is(err, io.EOF) && len(line) > 0
 		switch {
 		case len(line) > l.limit+len(l.delimiter): // an unfinished line may already contain the beginning of its delimiter
-			return nil, fmt.Errorf("line %d is longer than %d bytes, which the topic accepts at most (max.message.bytes)", l.number, l.limit)
+			return nil, fmt.Errorf("line %d is longer than %d bytes, %w", l.number, l.limit, errAboveLimit)
 		case ended, endsWithoutDelimiter:
 			return line, nil
 		case err != nil && !errors.Is(err, bufio.ErrBufferFull): // after a full buffer, the line goes on

@@ -52,7 +52,7 @@ func readWhole(stdin io.Reader, name string, limit int64) ([]byte, error) {
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
 	if int64(len(value)) > limit {
-		return nil, fmt.Errorf("%s is larger than %d bytes, which the topic accepts at most (max.message.bytes)", name, limit)
+		return nil, fmt.Errorf("%s is larger than %d bytes, %w", name, limit, errAboveLimit)
 	}
 	return value, nil
 }

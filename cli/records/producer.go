@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/text"
@@ -27,12 +26,16 @@ type producer struct {
 	limit   int // the largest record that the topic accepts
 	timeout time.Duration
 	verbose bool
-	isRelay bool // the topic is a relay topic, which passes records on; false if its settings cannot be read
+
+	rules      topicRules
+	compresses bool
 
 	room    *semaphore.Weighted // limits the bytes of the records in flight
 	written atomic.Int64
 	lost    atomic.Int64 // the number of records that have failed
 	failed  chan error   // gets the first error
+	// blamed is the error of the first failed record that breaks a rule of the topic. The other records of its batch fail with it.
+	blamed atomic.Pointer[error]
 }
 
 const (
@@ -61,12 +64,16 @@ func (p *producer) run(reading context.Context, input <-chan inputRecord) error 
 		}
 	default:
 	}
+	if blamed := p.blamed.Load(); blamed != nil && errors.Is(failure, kerr.InvalidRecord) {
+		failure = *blamed
+	}
 	if context.Cause(writing) != nil { // an abort makes the waiting records fail, so report its cause instead of their errors
 		failure = context.Cause(writing)
 	}
 	if failure == nil {
 		return nil
 	}
+	failure = p.addSizeAdvice(failure)
 	if p.written.Load()+p.lost.Load() > 0 {
 		return fmt.Errorf("%w (%s written before)", failure, text.Count(p.written.Load(), "record"))
 	}
@@ -103,11 +110,7 @@ func (p *producer) write(ctx context.Context, n inputRecord) {
 	p.cl.Produce(ctx, n.record, func(r *kgo.Record, err error) {
 		p.room.Release(size)
 		if err != nil {
-			p.lost.Add(1)
-			select {
-			case p.failed <- p.explain(n.what, err):
-			default:
-			}
+			p.fail(n.what, r, err)
 			return
 		}
 		p.written.Add(1)
@@ -115,6 +118,20 @@ func (p *producer) write(ctx context.Context, n inputRecord) {
 			fmt.Fprintf(p.cmd.OutOrStdout(), "%s\t%d\t%d\n", r.Topic, r.Partition, r.Offset)
 		}
 	})
+}
+
+// fail notes a record that was not written. The string "what" is its place in the input.
+func (p *producer) fail(what string, r *kgo.Record, err error) {
+	p.lost.Add(1)
+	if errors.Is(err, kerr.InvalidRecord) && p.blamed.Load() == nil {
+		if rule := p.brokenRule(r); rule != "" {
+			p.blamed.CompareAndSwap(nil, new(p.explain(what, rule, err)))
+		}
+	}
+	select {
+	case p.failed <- p.explain(what, p.likelyReason(err), err):
+	default:
+	}
 }
 
 // watch aborts the writing if the brokers accept no record for --timeout. After a signal, that limit is at most admin.LastRequests,
@@ -141,20 +158,4 @@ func (p *producer) watch(reading, writing context.Context, abort context.CancelC
 			return
 		}
 	}
-}
-
-// explain returns the error for a record that has failed. The string "what" is its place in the input. The error lists the likely
-// reasons, because kgo drops the broker's message.
-func (p *producer) explain(what string, err error) error {
-	var reason string
-	switch {
-	case p.isRelay && errors.Is(err, kerr.InvalidRecord):
-		reason = "a record of this batch has wrong relay headers: an unknown name that begins with relay., a malformed value, " +
-			"relay.action without relay.id, both time headers, too long a delay, or half without a check topic"
-	case p.isRelay && errors.Is(err, kerr.PolicyViolation):
-		reason = "too many records are pending; see gracchus relay describe " + p.topic
-	case errors.Is(err, kerr.PolicyViolation):
-		reason = "the topic may follow another cluster, or be fenced; see gracchus.mirror.state in gracchus topic describe"
-	}
-	return fmt.Errorf("%s: %w", what, explain.For(p.cl.Explain(err), reason, "topic %s", p.topic))
 }

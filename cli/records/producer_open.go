@@ -22,7 +22,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/mirrors"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
-	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
@@ -43,6 +42,7 @@ func openProducer(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f p
 	if err != nil {
 		return nil, err
 	}
+	p.compresses = compression != "" && !strings.EqualFold(compression, "none")
 	// The topic's limit is known only after the client has connected, so the client reads it through this variable.
 	var limit atomic.Int32
 	limit.Store(defaultMaxMessage)
@@ -93,7 +93,7 @@ func produceOptions(acks, compression string) (opts []kgo.Opt, err error) {
 	return append(opts, kgo.ProducerBatchCompression(codec)), nil
 }
 
-// readTopic checks that the topic can take the records, and creates it if the brokers allow that. It sets p.limit and p.isRelay.
+// readTopic checks that the topic can take the records, and creates it if the brokers allow that. It sets p.limit and p.rules.
 func (p *producer) readTopic(ctx context.Context, f produceFlags) error {
 	if p.topic == remoteconfig.MetadataTopicName { // the brokers themselves would accept the records
 		return fmt.Errorf("topic %s belongs to the brokers, and a foreign record in it can stop tiered storage", p.topic)
@@ -116,10 +116,9 @@ func (p *producer) readTopic(ctx context.Context, f produceFlags) error {
 	case f.hasPartition && int(f.partition) >= len(t.Partitions):
 		return exit.Errorf(exit.NotFound, "topic %s has no partition %d; its last one is %d", p.topic, f.partition, len(t.Partitions)-1)
 	}
-	settings, _ := admin.TopicResource(p.topic).Describe(ctx, cl) // without the right to read them, p.limit keeps its default
-	_, p.isRelay = settings[relayconfig.FailedTopic]              // every relay topic has this setting
-	if n, err := strconv.Atoi(settings["max.message.bytes"].Text()); err == nil && n > 0 {
-		p.limit = min(max(n, 512), largestRecord) // kgo accepts no limit below 512
+	p.rules = readTopicRules(ctx, cl, p.topic)
+	if p.rules.areKnown() { // otherwise p.limit keeps its default
+		p.limit = min(max(p.rules.maxBatchBytes, 512), largestRecord) // kgo accepts no limit below 512
 	}
 	return nil
 }
