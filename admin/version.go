@@ -20,6 +20,23 @@ const softwareName, softwareVersion = "gracchus", "1"
 // would list one process as two applications.
 func OwnSoftware() kgo.Opt { return kgo.SoftwareNameAndVersion(softwareName, softwareVersion) }
 
+// A queue's worker gives back the records that it has fetched and not handled. The brokers count no delivery for these if the
+// client's software is "kgo". So the worker reports that name, and has the program's name in place of a version.
+const workerSoftwareName, workerSoftwareVersion = "kgo", softwareName
+
+// WorkerSoftware is like [OwnSoftware], for the client of a queue's worker.
+func WorkerSoftware() kgo.Opt {
+	return kgo.SoftwareNameAndVersion(workerSoftwareName, workerSoftwareVersion)
+}
+
+// ShownSoftware returns the software under which a client is listed. It gives a worker the name of the program's other clients.
+func ShownSoftware(name, version string) (shownName, shownVersion string) {
+	if name == workerSoftwareName && version == workerSoftwareVersion {
+		return softwareName, softwareVersion
+	}
+	return name, version
+}
+
 // Versions asks a broker which requests and features it has.
 func Versions(ctx context.Context, broker kmsg.Requestor) (*kmsg.ApiVersionsResponse, error) {
 	req := kmsg.NewPtrApiVersionsRequest()

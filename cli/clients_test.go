@@ -114,6 +114,19 @@ func TestClients(t *testing.T) {
 	})
 }
 
+func TestQueueWorkerIsOneApplication(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		useCluster(t, simulator.Topic("jobs", 1))
+		succeedLine(t, "a\n", "produce jobs")
+		succeedLine(t, "", "consume jobs --queue workers --from-beginning --max-messages 1")
+		got := summaries(decode[cluster.ShownClients](t, "clients", "--json"))
+		got = slices.DeleteFunc(got, func(line string) bool { return !strings.HasPrefix(line, "ANONYMOUS gracchus") })
+		if want := []string{"ANONYMOUS gracchus writes jobs reads jobs"}; !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
 func TestClientsNeedsDescribeOnTheCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		useCluster(t, simulator.User("root", "secret"), simulator.User("ops", "secret"), simulator.Topic("orders", 1),

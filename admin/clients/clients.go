@@ -139,6 +139,7 @@ func merge(reports []admin.Reported[clientstatus.Report]) map[clientstatus.Ident
 	for _, r := range reports {
 		for i := range r.Report.Applications {
 			part := &r.Report.Applications[i]
+			part.Software, part.Version = admin.ShownSoftware(part.Software, part.Version)
 			if merged[part.Identity] == nil {
 				merged[part.Identity] = &Application{Application: clientstatus.Application{
 					Identity:    part.Identity,

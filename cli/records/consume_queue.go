@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
@@ -34,10 +35,7 @@ func consumeQueue(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f c
 	if err := c.Do(cmd, start); err != nil {
 		return err
 	}
-	// When the worker ends, it gives back the records that it has fetched but not printed. The brokers count no delivery attempt
-	// for these if the client's software name is "kgo". So this client reports that name.
-	asKgo := kgo.SoftwareNameAndVersion("kgo", "gracchus")
-	cl, err := c.Connect(cmd, append(records.ReaderOptions(), kgo.MetadataMinAge(100*time.Millisecond), asKgo)...)
+	cl, err := c.Connect(cmd, append(records.ReaderOptions(), kgo.MetadataMinAge(100*time.Millisecond), admin.WorkerSoftware())...)
 	if err != nil {
 		return err
 	}
