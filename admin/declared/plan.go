@@ -67,7 +67,7 @@ type QuotaChange struct {
 
 // NewPlan compares a file with the result of [Read] for that file.
 func NewPlan(f *File, c *Cluster) *Plan {
-	p := planner{Plan: &Plan{file: f, cluster: c}}
+	p := planner{Plan: &Plan{file: f, cluster: c}, repeated: map[warningKey]repetitions{}}
 	p.wanted = p.wantedTopics()
 	p.planTopics()
 	p.reviewRelays()
@@ -76,6 +76,7 @@ func NewPlan(f *File, c *Cluster) *Plan {
 	p.planQuotas()
 	p.planACLs()
 	p.warnOfRestore() // about topics that wait for the operator's decision after a restore from a backup
+	p.mergeRepetitions()
 	return p.Plan
 }
 
@@ -164,6 +165,8 @@ func (p *Plan) access() accessState { return accessState{p.cluster.acls, p.clust
 type planner struct {
 	*Plan
 	wanted map[string]topic // the topics that the file declares, and those that it implies, such as a queue's dead-letter topic
+
+	repeated map[warningKey]repetitions
 }
 
 // maxNames limits the names in a warning.

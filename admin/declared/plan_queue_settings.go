@@ -19,9 +19,9 @@ func (p *planner) queueSettings(name string, q queue) Settings {
 	if isRaised {
 		wanted[groupconfig.DeliveryLimit] = limit.Setting().Value
 	}
-	p.Warnings = append(p.Warnings, limit.Warnings(name)...)
+	p.warnAbout("queue", name, limit.Warnings(name)...)
 	if present.probed != nil { // the brokers were asked which implied values they accept
-		p.Warnings = append(p.Warnings, present.probed.warnings...)
+		p.warnAbout("queue", name, present.probed.warnings...)
 	}
 	changes := compare(present.config, wanted, isQueueSetting)
 	return slices.DeleteFunc(changes, func(s SettingChange) bool { return q.isNeedless(s, present, limit) })

@@ -48,7 +48,7 @@ func (p *planner) planQueue(name string, q queue) {
 	p.reviewQueue(q, change)
 	// A topic is added by setting the queue's start offsets in it. Brokers allow that only while the queue has no workers.
 	if present.hasWorkers && len(change.AddTopics) > 0 {
-		p.Warnings = append(p.Warnings, queues.WorkersWarning(name, change.AddTopics))
+		p.warnAbout("queue", name, queues.WorkersWarning(name, change.AddTopics))
 		change.AddTopics = nil
 	}
 	if others := without(present.topics, q.topics); len(others) > 0 {
@@ -91,22 +91,23 @@ func (p *planner) reviewQueue(q queue, change QueueChange) {
 	present := p.cluster.queues[change.Name]
 	planned := q.asPlanned(change.Name)
 	newValues, _ := change.Settings.Split() // the second result has the settings to delete
-	p.Warnings = append(p.Warnings, planned.UnreadTopicWarnings()...)
+	p.warnAbout("queue", change.Name, planned.UnreadTopicWarnings()...)
 	// A queue can prefer some of its topics to others. That priority works only if the topics have the same leaders, because each
 	// broker applies it only among the partitions that it leads.
 	priorityIsAffected := admin.HasProperty(newValues, groupconfig.TopicPriority) || len(change.AddTopics) > 0
 	if len(planned.Priority) > 0 && priorityIsAffected {
-		p.Warnings = append(p.Warnings, planned.LeaderWarnings(p.leaders(q.topics))...)
+		p.warnAbout("queue", change.Name, planned.LeaderWarnings(p.leaders(q.topics))...)
 	}
 	if q.redirectsLetters(present) {
 		durability := p.plannedDurability(append(slices.Clip(q.topics), planned.LetterTopic), p.wanted)
-		p.Warnings = append(p.Warnings, planned.SafetyWarnings(durability)...)
+		p.warnAbout("queue", change.Name, planned.SafetyWarnings(durability)...)
 	}
 	if change.New && q.settings().Paused {
-		p.Warnings = append(p.Warnings, queues.PauseWarning(change.Name))
+		p.warnAbout("queue", change.Name, queues.PauseWarning(change.Name))
 	}
 	if !change.New {
-		p.Warnings = append(p.Warnings, change.Settings.review(admin.GroupResource(change.Name), admin.ConfigState{Values: present.config})...)
+		warnings := change.Settings.review(admin.GroupResource(change.Name), admin.ConfigState{Values: present.config})
+		p.warnAbout("queue", change.Name, warnings...)
 	}
 }
 

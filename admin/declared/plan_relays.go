@@ -29,6 +29,6 @@ func (p *planner) reviewRelay(name string, changed Settings) {
 	set, _ := changed.Split() // removed settings name no target
 	targets := relays.TargetsIn(set, settings)
 	durability := p.plannedDurability(append([]string{name}, targets...), p.wanted)
-	p.Warnings = append(p.Warnings, relays.SafetyWarnings(name, targets, durability)...)
-	p.Warnings = append(p.Warnings, relays.RouteWarnings(name, settings)...)
+	p.warnAbout("relay topic", name, relays.SafetyWarnings(name, targets, durability)...)
+	p.warnAbout("relay topic", name, relays.RouteWarnings(name, settings)...)
 }

@@ -39,7 +39,7 @@ func (p *planner) planTopicChange(name string, t topic) {
 	isManaged := func(setting string) bool { return declared && !isMirrored && t.managesSetting(setting) }
 	change.Settings = compare(present.config, t.config, isManaged)
 	state := admin.ConfigState{Values: present.config, Replicas: present.replicas, OnReplicas: present.onReplicas}
-	p.Warnings = append(p.Warnings, change.Settings.review(admin.TopicResource(name), state)...)
+	p.warnAbout("topic", name, change.Settings.review(admin.TopicResource(name), state)...)
 	if len(change.Settings) > 0 || change.Partitions > present.partitions {
 		p.Topics = append(p.Topics, change)
 	}
@@ -50,8 +50,8 @@ func (p *planner) planTopicChange(name string, t topic) {
 func (p *planner) checkSize(name string, t topic, present presentTopic) {
 	switch {
 	case t.partitions > present.partitions:
-		p.Warnings = append(p.Warnings, admin.MorePartitionsWarning(name))
-		p.Warnings = append(p.Warnings, p.cluster.streamsWarnings[name]...)
+		p.warnAbout("topic", name, admin.MorePartitionsWarning(name))
+		p.warnAbout("topic", name, p.cluster.streamsWarnings[name]...)
 	case t.partitions > 0 && t.partitions < present.partitions:
 		p.refuse(t.line, "topic %s has %d partitions, and cannot get fewer; write partitions: %[2]d", name, present.partitions)
 	}

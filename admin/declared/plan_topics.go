@@ -40,7 +40,7 @@ func (p *planner) planTopics() {
 			Settings:     compare(admin.ConfigValues{}, t.config, t.managesSetting), // nothing is present, so all settings are changes
 			OutputTopics: slices.Sorted(maps.Values(t.outputTopics)),                // the topics that must exist first
 		}
-		p.Warnings = append(p.Warnings, p.cluster.topicDefaults.CreationWarnings(name, t.replicas, t.config)...)
+		p.warnAbout("topic", name, p.cluster.topicDefaults.CreationWarnings(name, t.replicas, t.config)...)
 		switch {
 		case created.Relay:
 			relays = append(relays, created)
