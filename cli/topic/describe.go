@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -31,7 +32,8 @@ type Described struct {
 	Config            map[string]string    `json:"config"` // what is set for this topic
 	Partitions        []describedPartition `json:"partitions"`
 
-	Tiered *diagnose.TierRetention `json:"tiered,omitempty"`
+	InheritedConfig map[string]string       `json:"inheritedConfig,omitempty"` // what is set for all brokers or one, and not in a file
+	Tiered          *diagnose.TierRetention `json:"tiered,omitempty"`
 }
 
 type describedPartition struct {
@@ -69,8 +71,8 @@ For tiered topics it adds the first offset on the leader's disk, the last offset
 store, the local and the remote size, the size of the rolled segments that are not copied yet,
 and a state. They are a second table on a terminal, and further columns in a pipe.
 
-On a terminal it also shows what is configured for each topic. See also
-"gracchus config describe topic TOPIC --all".`,
+On a terminal it also shows what is configured for each topic, and what the topic inherits
+from "gracchus config alter broker". See also "gracchus config describe topic TOPIC --all".`,
 		Example: `  gracchus topic describe orders
   gracchus topic describe --under-replicated-partitions
   gracchus topic describe orders --json | jq '.[0].partitions | map(.endOffset - .startOffset) | add'`,
@@ -138,16 +140,22 @@ func printTopics(cmd *cobra.Command, topics []Described) error {
 		return err
 	}
 	for _, t := range topics {
-		var set []string
-		for name, value := range t.Config {
-			set = append(set, name+"="+value)
-		}
-		slices.Sort(set)
-		if len(set) > 0 {
-			fmt.Fprintf(out, "%s has the configuration %s\n", output.Printable(t.Name), output.Printable(strings.Join(set, " ")))
-		}
+		printSettings(out, t.Name+" has the configuration", t.Config)
+		printSettings(out, t.Name+" inherits from the brokers", t.InheritedConfig)
 	}
 	return nil
+}
+
+// printSettings prints a line with the settings, if there are any.
+func printSettings(out io.Writer, beginning string, settings map[string]string) {
+	var set []string
+	for name, value := range settings {
+		set = append(set, name+"="+value)
+	}
+	slices.Sort(set)
+	if len(set) > 0 {
+		fmt.Fprintln(out, output.Printable(beginning+" "+strings.Join(set, " ")))
+	}
 }
 
 // describeTopics returns the named topics, or all. If some are missing, it returns the others together with an error.
@@ -180,6 +188,7 @@ func describeTopics(ctx context.Context, cl connect.Cluster, names []string) ([]
 			Internal:          t.IsInternal || protocol.IsOwnTopic(name),
 			ReplicationFactor: t.Partitions.NumReplicas(),
 			Config:            map[string]string{},
+			InheritedConfig:   map[string]string{},
 			Partitions:        []describedPartition{},
 		}
 		if t.ID != (kadm.TopicID{}) {
@@ -189,8 +198,11 @@ func describeTopics(ctx context.Context, cl connect.Cluster, names []string) ([]
 			d.Tiered = &retention
 		}
 		for _, c := range settings[name] {
-			if c.Dynamic() { // set in the cluster, and not in a broker's file
+			switch {
+			case c.IsOwn(admin.TopicResource(name)):
 				d.Config[c.Name] = c.Text()
+			case c.Dynamic(): // set in the cluster, and not in a broker's file
+				d.InheritedConfig[c.Name] = c.Text()
 			}
 		}
 		for _, p := range t.Partitions.Sorted() {
