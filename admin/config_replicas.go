@@ -11,7 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// ReplicaSettings has the settings of one topic as each broker with one of its replicas shows them, by broker id.
+// ReplicaSettings has the settings of one topic as each broker with one of its replicas shows them, by broker id. For the
+// resource "all brokers", it has the settings of each broker.
 type ReplicaSettings map[int32]BrokerValues
 
 // BrokerValues are the settings that one broker shows.
@@ -41,7 +42,7 @@ func (q TopicQuery) ReadReplicaSettings(ctx context.Context, wanted func(topic s
 		for _, name := range names {
 			switch {
 			case !isLive:
-				all[name][id] = BrokerValues{Err: fmt.Errorf("broker %d is not running", id)}
+				all[name][id] = BrokerValues{Err: errNotRunning(id)}
 			case response.byTopic[name] == nil:
 				all[name][id] = BrokerValues{Err: whyNoSettings(id, response.err)}
 			default:

@@ -18,7 +18,7 @@ type ConfigState struct {
 	Values     ConfigValues    // the values in force, each with its default, as one broker shows them
 	Err        error           // says why there are no values
 	Replicas   int             // of a topic; 0 if that is not known
-	OnReplicas ReplicaSettings // of a topic; needed only if [ConfigChange.CouldDeleteRecords]
+	OnReplicas ReplicaSettings // of a topic or of all brokers; needed only if [ConfigChange.CouldDeleteRecords]
 }
 
 // State reads what the review of a change needs. If it fails, the returned state carries the error too, and can still be
@@ -36,7 +36,11 @@ func (c ConfigChange) State(ctx context.Context, client *kgo.Client) (ConfigStat
 		return ConfigState{Err: err}, err
 	}
 	found, err := DescribeWithDefaults(ctx, from, c.Resource.Type, []string{c.Resource.Name})
-	return ConfigState{Values: found[c.Resource.Name], Err: err}, err
+	state := ConfigState{Values: found[c.Resource.Name], Err: err}
+	if err == nil && c.Resource.isAllBrokers() && c.CouldDeleteRecords(state.Values) {
+		state.OnReplicas, _ = readEachBroker(ctx, client, from) // after an error, the review says that it lacks the present value
+	}
+	return state, err
 }
 
 // StateForWarnings is like [ConfigChange.State], but uses only a part of the time that ctx has left, and returns no error.
@@ -53,7 +57,7 @@ func (r Resource) Broker(ctx context.Context, client *kgo.Client) (kmsg.Requesto
 	case r.Type == kmsg.ConfigResourceTypeGroupConfig:
 		support, err := FindQueueSupport(ctx, client) // not every broker supports the settings of groups
 		return support.Broker, err
-	case r.Type == kmsg.ConfigResourceTypeBroker && r.Name == "": // the defaults of all brokers
+	case r.isAllBrokers():
 		return quickestBroker(ctx, client), nil
 	}
 	return client, nil

@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -37,11 +39,10 @@ func (v ConfigValue) Dynamic() bool {
 // IsOwn reports whether the value is set for this very resource, so that a change can delete it. For a topic or one broker,
 // a value that is set for all brokers is only a default. IsOwn does not recognize the levels of a broker's loggers.
 func (v ConfigValue) IsOwn(of Resource) bool {
-	isAllBrokers := of.Type == kmsg.ConfigResourceTypeBroker && of.Name == ""
 	switch {
 	case v.Source == noConfigSource: // nothing more exact is known
 		return v.Dynamic()
-	case isAllBrokers: // this resource inherits no dynamic value, so each one is its own
+	case of.isAllBrokers(): // this resource inherits no dynamic value, so each one is its own
 		return v.Dynamic()
 	case of.Type == kmsg.ConfigResourceTypeBroker:
 		return v.Source == kmsg.ConfigSourceDynamicBrokerConfig
@@ -59,13 +60,38 @@ func (v ConfigValue) Default(of Resource) (value string, known bool) {
 		return "", false
 	}
 	next := v.ConfigSynonyms[1]
-	// A synonym may have another unit, such as log.retention.hours for retention.ms. Brokers do not convert its value, so the
-	// default then counts as unknown.
-	sameUnit := strings.HasSuffix(next.Name, ".ms") == strings.HasSuffix(v.Name, ".ms")
-	if !sameUnit || next.Value == nil {
+	if next.Value == nil {
+		return "", false
+	}
+	switch {
+	case strings.HasSuffix(v.Name, ".ms"):
+		return inMilliseconds(next.Name, *next.Value)
+	case strings.HasSuffix(next.Name, ".ms"): // v has a larger unit
 		return "", false
 	}
 	return *next.Value, true
+}
+
+// inMilliseconds converts the value of a setting whose name ends with its unit, such as log.retention.hours. Brokers show the
+// synonyms of a setting in their own units.
+func inMilliseconds(name, value string) (converted string, known bool) {
+	var unit time.Duration
+	switch {
+	case strings.HasSuffix(name, ".ms"):
+		return value, true
+	case strings.HasSuffix(name, ".minutes"):
+		unit = time.Minute
+	case strings.HasSuffix(name, ".hours"):
+		unit = time.Hour
+	default:
+		return "", false
+	}
+	n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 32)
+	if err != nil {
+		return "", false
+	}
+	const unlimited = -1 // any negative number means that
+	return strconv.FormatInt(max(n*unit.Milliseconds(), unlimited), 10), true
 }
 
 // ConfigValues has the configuration of a resource by name. Looking up a missing name gives an empty value that is not dynamic.
@@ -73,6 +99,24 @@ type ConfigValues map[string]ConfigValue
 
 // Text returns the named value for display.
 func (all ConfigValues) Text(name string) string { return all[name].Text() }
+
+// inForce returns the value that applies. A broker shows none for a setting in milliseconds that it has in a larger unit, such as
+// log.retention.ms for log.retention.hours.
+func (all ConfigValues) inForce(name string) (value string, known bool) {
+	if v := all[name]; v.Value != nil {
+		return *v.Value, true
+	}
+	base, isTime := strings.CutSuffix(name, ".ms")
+	if _, isShown := all[name]; !isShown || !isTime {
+		return "", false
+	}
+	for _, synonym := range []string{base + ".minutes", base + ".hours"} { // in the order of precedence
+		if v := all[synonym]; v.Value != nil {
+			return inMilliseconds(synonym, *v.Value)
+		}
+	}
+	return "", false
+}
 
 // Own returns the values that are set for this very resource, without the spaces around them.
 func (all ConfigValues) Own(of Resource) map[string]string {

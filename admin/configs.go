@@ -29,6 +29,8 @@ func TopicResource(name string) Resource { return Resource{kmsg.ConfigResourceTy
 // GroupResource returns the resource of a group.
 func GroupResource(name string) Resource { return Resource{kmsg.ConfigResourceTypeGroupConfig, name} }
 
+func (r Resource) isAllBrokers() bool { return r.Type == kmsg.ConfigResourceTypeBroker && r.Name == "" }
+
 // String returns the name for messages, such as "topic orders".
 func (r Resource) String() string {
 	switch {

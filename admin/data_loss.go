@@ -40,7 +40,7 @@ func (c ConfigChange) findLosses(s ConfigState) (losses, doubts map[string]strin
 		f.addFurtherLosses(id, s.OnReplicas[id].Values)
 	}
 	for _, id := range unreadable {
-		f.addUnreadableBroker(s.OnReplicas[id].Err, onlyOverrides(present))
+		f.addUnreadableBroker(s.OnReplicas[id].Err, c.onlyOverrides(present))
 	}
 	return f.losses, f.doubts
 }
@@ -62,9 +62,8 @@ func (f *lossFinder) addUnreadableResource(cause error) {
 // addLosses adds what the change causes with the values of one broker.
 func (f *lossFinder) addLosses(present ConfigValues) {
 	for name, effect := range f.change.lossesWith(present) {
-		// Brokers show no value for a broker setting that is set in another unit (log.retention.hours for log.retention.ms), or that
-		// each broker has in its own file. lossesWith has then assumed the worst, so the loss is only a doubt.
-		if f.change.Resource.Type == kmsg.ConfigResourceTypeBroker && present[name].Value == nil {
+		// Without the present value of a broker setting, lossesWith has assumed the worst. So the loss is only a doubt.
+		if _, known := present.inForce(name); !known && f.change.Resource.Type == kmsg.ConfigResourceTypeBroker {
 			f.doubts[name] = "the brokers do not show the present value; depending on that value, the change " + effect
 		} else {
 			f.losses[name] = effect
@@ -81,7 +80,7 @@ func (f *lossFinder) addFurtherLosses(id int32, present ConfigValues) {
 	}
 }
 
-// addUnreadableBroker adds the doubts about a broker that may have any defaults. Only the topic's overrides are known there.
+// addUnreadableBroker adds the doubts about a broker that may have any defaults. Only the resource's own values are known there.
 func (f *lossFinder) addUnreadableBroker(cause error, overrides ConfigValues) {
 	for name, effect := range f.change.lossesWith(overrides) {
 		if f.losses[name] == "" && f.doubts[name] == "" {
@@ -90,17 +89,22 @@ func (f *lossFinder) addUnreadableBroker(cause error, overrides ConfigValues) {
 	}
 }
 
-// CouldDeleteRecords reports whether a change of a topic could delete records on a broker with the worst possible defaults. If not,
-// the caller need not read the settings of each broker with a replica. present has the topic's values, and may be nil.
+// CouldDeleteRecords reports whether a change of a topic or of all brokers could delete records on a broker with the worst possible
+// defaults. If not, the caller need not read the settings of each broker. present has the resource's values, and may be nil.
 func (c ConfigChange) CouldDeleteRecords(present ConfigValues) bool {
-	return len(c.lossesWith(onlyOverrides(present))) > 0
+	return len(c.lossesWith(c.onlyOverrides(present))) > 0
 }
 
-// onlyOverrides returns the values that are set for the topic itself. It drops everything that depends on a broker's defaults.
-func onlyOverrides(values ConfigValues) ConfigValues {
+// onlyOverrides returns the values that are set for the topic itself, or for all brokers if the change is about them. It drops
+// everything that depends on one broker's defaults.
+func (c ConfigChange) onlyOverrides(values ConfigValues) ConfigValues {
+	ownSource := kmsg.ConfigSourceDynamicTopicConfig
+	if c.Resource.isAllBrokers() {
+		ownSource = kmsg.ConfigSourceDynamicDefaultBrokerConfig
+	}
 	overrides := ConfigValues{}
 	for name, v := range values {
-		if v.Source == kmsg.ConfigSourceDynamicTopicConfig {
+		if v.Source == ownSource {
 			v.ConfigSynonyms = nil // they list the defaults behind the value
 			overrides[name] = v
 		}

@@ -27,8 +27,8 @@ func (c ConfigChange) lossesWith(present ConfigValues) map[string]string {
 			continue
 		}
 		losses[name] = rule.effect
-		// A deleted setting falls back to the broker's default. That can be unknown although the broker was read, for example if it
-		// has another unit. The loss is then not certain.
+		// A deleted setting falls back to the broker's default. That can be unknown although the broker was read: a topic does not
+		// show log.retention.hours. The loss is then not certain.
 		brokerWasRead := present[name].ConfigSynonyms != nil // if not, the caller says that the loss is not certain
 		if brokerWasRead && values.after(name) == unknownValue {
 			losses[name] += " if a broker's default is lower"
@@ -53,8 +53,8 @@ func (c changedValues) changes(name string) bool {
 }
 
 func (c changedValues) before(name string) string {
-	if value := c.present[name].Value; value != nil {
-		return strings.ToLower(*value)
+	if value, known := c.present.inForce(name); known {
+		return strings.ToLower(value)
 	}
 	return unknownValue
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/topic"
 )
 
 func TestSettingsTakeUnits(t *testing.T) {
@@ -64,7 +66,7 @@ func TestConfigAlterWarns(t *testing.T) {
 		succeed(t, "", "topic", "create", "a")
 		wantWarning(t, "", "config alter topic a --add-config retention.ms=2592000000")
 		wantWarning(t, "retention.ms of topic a can lose records: it deletes older records", "config alter topic a --add-config retention.ms=3600000")
-		wantWarning(t, "is not checked: the brokers do not show the present value", "config alter broker --default --add-config log.retention.ms=2592000000")
+		wantWarning(t, "", "config alter broker --default --add-config log.retention.ms=2592000000")
 		wantWarning(t, "locks out clients", "config alter broker 1 --add-config max.connections=1000")
 		wantWarning(t, "records with the same key go to another partition", "topic alter a --partitions 2")
 		succeed(t, "", "config", "alter", "user", "bob", "--add-config", "producer_byte_rate=1000")
@@ -86,6 +88,58 @@ func TestConfigAlterWarns(t *testing.T) {
 		}
 		expect(t, "changed the configuration of topic a\n", "", "config", "alter", "topic", "a", "--delete-config", "retention.ms,segment.ms")
 		expect(t, "changed the configuration of user bob\n", "", "config", "alter", "user", "bob", "--delete-config", "producer_byte_rate")
+	})
+}
+
+func TestRetentionOfBrokersInOtherUnits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := useCluster(t, simulator.Brokers(2), simulator.Topic("a", 2), simulator.Property("log.retention.minutes", "2880"))
+		const loses = "can lose records: it deletes older records"
+		for _, brokers := range []string{"broker 1", "broker --default"} {
+			alter := "config alter " + brokers
+			wantWarning(t, "", alter+" --add-config log.retention.ms=3d")
+			wantWarning(t, loses, alter+" --delete-config log.retention.ms")
+			wantWarning(t, loses, alter+" --add-config log.retention.ms=1d")
+			wantWarning(t, "", alter+" --delete-config log.retention.ms")
+		}
+		wantWarning(t, "", "config alter broker 1 --add-config log.retention.ms=90d") // the value for all brokers does not replace it
+		wantWarning(t, "", "config alter broker --default --add-config log.retention.ms=3d")
+		wantWarning(t, loses, "config alter broker --default --delete-config log.retention.ms")
+		c.StopBroker(2)
+		wantWarning(t, "is not checked: broker 2 is not running", "config alter broker --default --add-config log.retention.ms=3d")
+		wantWarning(t, "", "config alter broker --default --add-config log.retention.ms=4d")
+	})
+}
+
+func TestTopicDescribeSeparatesInheritedSettings(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		useBroker(t)
+		succeedLine(t, "", "topic create a --config segment.ms=3600000")
+		succeedLine(t, "", "config alter broker --default --add-config log.retention.ms=2592000000")
+		succeedLine(t, "", "config alter broker 1 --add-config log.retention.bytes=1000000")
+		got := decode[[]topic.Described](t, "topic", "describe", "a", "--json")[0]
+		if shown := fmt.Sprint(got.Config, got.InheritedConfig); shown != "map[segment.ms:3600000] map[retention.bytes:1000000 retention.ms:2592000000]" {
+			t.Error(shown)
+		}
+	})
+}
+
+func TestApplyWarnsOnceForManyTopics(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		useBroker(t)
+		file := func(topic string) string {
+			topics := "topics:\n"
+			for i := range 8 {
+				topics += fmt.Sprintf("  t%d: %s\n", i, topic)
+			}
+			return topics
+		}
+		applyFile(t, file("{}")+"  other: {}", 0, "Made 9 changes", "--execute")
+		got := applyFile(t, file("{partitions: 2, config: {retention.ms: 1d}}")+"  other: {config: {retention.bytes: 1GB}}", 0,
+			"retention.ms of topic t0 can lose records: it deletes older records; the same holds for 7 more topics: t1, t2, t3, t4, t5 and 2 more\n")
+		if strings.Count(got.err, "warning:") != 3 || strings.Count(got.out, "DATA LOSS") != 9 {
+			t.Errorf("%+v", got)
+		}
 	})
 }
 

@@ -87,7 +87,7 @@ func TestDialogEditsSettings(t *testing.T) {
 		o.open(edit + "retention.bytes").omits("Use the default")
 		form = o.open(ofBroker + "log.retention.bytes")
 		form.submit("reset", "1").says(400, "No value is set for broker 1")
-		form.submit("reset", "1", "scope", "All brokers").submit("confirmation", "all brokers").says(200, "is changed")
+		form.submit("reset", "1", "scope", "All brokers").omits("To confirm").submit().says(200, "is changed")
 		settle()
 		o.setting("orders", "retention.bytes", "-1")
 	})
