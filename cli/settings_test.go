@@ -118,7 +118,8 @@ func TestTopicDescribeSeparatesInheritedSettings(t *testing.T) {
 		succeedLine(t, "", "config alter broker --default --add-config log.retention.ms=2592000000")
 		succeedLine(t, "", "config alter broker 1 --add-config log.retention.bytes=1000000")
 		got := decode[[]topic.Described](t, "topic", "describe", "a", "--json")[0]
-		if shown := fmt.Sprint(got.Config, got.InheritedConfig); shown != "map[segment.ms:3600000] map[retention.bytes:1000000 retention.ms:2592000000]" {
+		const want = "map[segment.ms:3600000] map[retention.bytes:1000000 retention.ms:2592000000]"
+		if shown := fmt.Sprint(got.Config, got.InheritedConfig); shown != want {
 			t.Error(shown)
 		}
 	})
@@ -136,7 +137,8 @@ func TestApplyWarnsOnceForManyTopics(t *testing.T) {
 		}
 		applyFile(t, file("{}")+"  other: {}", 0, "Made 9 changes", "--execute")
 		got := applyFile(t, file("{partitions: 2, config: {retention.ms: 1d}}")+"  other: {config: {retention.bytes: 1GB}}", 0,
-			"retention.ms of topic t0 can lose records: it deletes older records; the same holds for 7 more topics: t1, t2, t3, t4, t5 and 2 more\n")
+			"retention.ms of topic t0 can lose records: it deletes older records; "+
+				"the same holds for 7 more topics: t1, t2, t3, t4, t5 and 2 more\n")
 		if strings.Count(got.err, "warning:") != 3 || strings.Count(got.out, "DATA LOSS") != 9 {
 			t.Errorf("%+v", got)
 		}
