@@ -59,6 +59,7 @@ func RunWith(ctx context.Context, settings *config.Settings, report config.Repor
 		}
 		return err
 	}
+	b.parts.budgets.WarnOfSettingsAbove(heapBytes, logger)
 	b.announceReady(report, logger)
 	endStartupTuning() // the garbage collector now gets its settings for a running broker
 	if options.Ready != nil {

@@ -5,6 +5,7 @@ package budgets
 
 import (
 	"cmp"
+	"log/slog"
 	"slices"
 	"sync"
 
@@ -66,6 +67,20 @@ func (m *Monitor) Settings() map[string]int64 {
 		}
 	}
 	return limits
+}
+
+// WarnOfSettingsAbove logs each setting that gives a budget more memory than the whole heap has. Such a setting often comes from
+// the file of a larger broker. A process that the system kills cannot log the cause anymore.
+func (m *Monitor) WarnOfSettingsAbove(heapBytes int64, logger *slog.Logger) {
+	for _, u := range m.usages() {
+		b, _ := sizing.Named(u.Name)
+		isSettableMemory := b.Setting != "" && b.Unit == sizing.Bytes
+		if isSettableMemory && u.Limit > heapBytes {
+			logger.Warn("a setting allows more memory than the heap has, so the system may kill the broker under load; "+
+				"remove the setting, or give the broker more memory",
+				"setting", b.Setting, "value", sizing.Bytes.Format(u.Limit), "heap limit", sizing.Bytes.Format(heapBytes))
+		}
+	}
 }
 
 // WriteMetrics writes the metrics of all budgets.

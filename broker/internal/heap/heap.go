@@ -33,6 +33,7 @@ func Limit(logger *slog.Logger, memory memlimit.Provider) (maxBytes int64, start
 		logger.Debug("heap limit", "bytes", maxBytes)
 	}
 	warnIfTooSmall(logger, maxBytes)
+	warnIfAboveMemory(logger, maxBytes, memory)
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return maxBytes, func() {}
 	}
@@ -64,6 +65,17 @@ func warnIfTooSmall(logger *slog.Logger, maxBytes int64) {
 	}
 	logger.Warn("the broker has less memory than it needs, so the system may kill it under load; "+
 		"give it at least 128 MiB, and set no GOMEMLIMIT below 96 MiB", "heap limit", sizing.Bytes.Format(maxBytes))
+}
+
+// warnIfAboveMemory warns if the environment has raised or removed the limit, so that the budgets follow a heap that cannot exist.
+func warnIfAboveMemory(logger *slog.Logger, maxBytes int64, memory memlimit.Provider) {
+	heapBytes := sizing.Of(maxBytes, sysmon.Processors()).HeapBytes
+	available, err := memory()
+	if err != nil || uint64(heapBytes) <= available {
+		return
+	}
+	logger.Warn("the budgets follow a heap that is larger than the memory, so the system may kill the broker under load; remove GOMEMLIMIT",
+		"heap", sizing.Bytes.Format(heapBytes), "memory", sizing.Bytes.Format(int64(available)))
 }
 
 // memory is the memory usage of the process in bytes.

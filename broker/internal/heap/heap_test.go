@@ -59,6 +59,9 @@ func TestLimit(t *testing.T) {
 	if l, _ := size(memlimit.Limit(1 << 30)); l != math.MaxInt64 {
 		t.Errorf("GOMEMLIMIT=off: limit %d, want none", l)
 	}
+	if _, said := size(memlimit.Limit(128 * mib)); !strings.Contains(said, "remove GOMEMLIMIT") {
+		t.Errorf("GOMEMLIMIT=off with 128 MiB of memory: log line %q, want a warning", said)
+	}
 	t.Setenv("GOGC", "")
 	if l, _ := size(memlimit.Limit(1 << 30)); l != math.MaxInt64 {
 		t.Errorf("only GOMEMLIMIT=off: limit %d, want none", l)
