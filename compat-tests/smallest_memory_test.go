@@ -33,6 +33,9 @@ const (
 
 	tieredConsumers, tieredPartitions = 16, 8
 	tieredRecords, tieredRecordBytes  = 4000, 10_000 // in each partition
+
+	// These records fill more than a segment of the compacted topic, so that its last key is not in the active one.
+	sealingRecords, sealingRecordBytes = 40, 500_000
 )
 
 // TestSmallestMemory gives a broker the least memory that the manual allows, and all kinds of work at once. Then it kills the broker,
@@ -49,15 +52,14 @@ func TestSmallestMemory(t *testing.T) {
 	options.Cgroup, err = harness.MemoryCgroup(t, limit)
 	if err != nil {
 		t.Logf("no cgroup enforces the limit, so only the broker's peak is checked: %v", err)
-		options.Cgroup = ""
 		options.Env = append(options.Env, fmt.Sprint("GOMEMLIMIT=", limit/4*3))
 	}
 
-	// The second broker sees the cores of a large host, and compresses its remote segments.
-	secondStart := harness.Options{Env: []string{"GOMAXPROCS=32"}, Properties: []string{"rsm.config.compression.enabled=true"}}
-	for round, more := range []harness.Options{{}, secondStart} {
-		options.Env = append(options.Env, more.Env...)
-		options.Properties = append(options.Properties, more.Properties...)
+	for round := range 2 {
+		if round == 1 { // the second broker sees the cores of a large host, and compresses its remote segments
+			options.Env = append(options.Env, "GOMAXPROCS=32")
+			options.Properties = append(options.Properties, "rsm.config.compression.enabled=true")
+		}
 		b := harness.StartGracchus(t, options)
 		options = b.Options // has the data directory
 		load := &memoryLoad{t: t, broker: b, round: round}
@@ -136,7 +138,8 @@ func (l *memoryLoad) createTopics() {
 	createTopic(l.t, l.broker, "tiered", tieredPartitions,
 		map[string]string{"remote.storage.enable": "true", "segment.bytes": "16777216", "local.retention.bytes": "1"})
 	createTopic(l.t, l.broker, "keys", 1, map[string]string{"segment.bytes": "16777216", "min.cleanable.dirty.ratio": "0"})
-	runDocumented(l.t, l.broker, "gracchus group create-queue workers --topic jobs")
+	// The jobs of a response that a worker has stopped waiting for come again only when their locks end.
+	runDocumented(l.t, l.broker, "gracchus group create-queue workers --topic jobs --lock 30s --max-deliveries 25")
 }
 
 // produce starts a producer. Half of each value is random, so that it does not vanish in a compressed batch.
@@ -295,9 +298,6 @@ func (l *memoryLoad) compact() {
 		return nil
 	})
 }
-
-// These records fill more than a segment, so that the last key is not in the active one.
-const sealingRecords, sealingRecordBytes = 40, 500_000
 
 func (l *memoryLoad) setCleanupPolicy(policy string) {
 	runDocumented(l.t, l.broker, "gracchus config alter topic keys --add-config cleanup.policy="+policy)

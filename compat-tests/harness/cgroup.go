@@ -46,17 +46,26 @@ func MemoryCgroup(t TB, bytes int) (dir string, err error) {
 		}
 	})
 	if version1 {
-		return dir, errors.Join(writeCgroup(dir, "memory.limit_in_bytes", bytes), writeCgroup(dir, "memory.swappiness", 0))
+		err = errors.Join(writeCgroup(dir, "memory.limit_in_bytes", bytes), writeCgroup(dir, "memory.swappiness", 0))
+	} else {
+		err = limitMemoryV2(dir, bytes)
 	}
-	if err := writeCgroup(parent, "cgroup.subtree_control", "+memory"); err != nil {
+	if err != nil {
 		return "", err
+	}
+	return dir, nil
+}
+
+func limitMemoryV2(dir string, bytes int) error {
+	if err := writeCgroup(filepath.Dir(dir), "cgroup.subtree_control", "+memory"); err != nil {
+		return err
 	}
 	if _, err := os.Stat(filepath.Join(dir, "memory.swap.max")); err == nil { // a kernel without swap lacks the file
 		if err := writeCgroup(dir, "memory.swap.max", 0); err != nil {
-			return "", err
+			return err
 		}
 	}
-	return dir, writeCgroup(dir, "memory.max", bytes)
+	return writeCgroup(dir, "memory.max", bytes)
 }
 
 // LimitCPU lets a process use only a percentage of one core until the test ends, as the limit of a container does. The
