@@ -90,7 +90,8 @@ func (m *Machine) isIsolated() bool {
 // lacksNewsFromZooKeeper reports whether ZooKeeper may have a replacement of this broker that the broker has not read. After an isolation,
 // only a read rules that out. ZooKeeper may have gone down after the replacement, and a new connection alone says nothing either.
 func (m *Machine) lacksNewsFromZooKeeper() bool {
-	return m.zkState.Silent || (m.state == Isolated && m.lease.lastReadAt < m.isolatedAt)
+	othersMayHaveIt := !m.hasZooKeeper() && !m.zooKeeperIsDown()
+	return othersMayHaveIt || (m.state == Isolated && m.lease.lastReadAt < m.isolatedAt)
 }
 
 // isolate makes the broker Isolated, or keeps it so.

@@ -41,6 +41,9 @@ func (m *Machine) Tick(now Time, t Tick) {
 	paused := elapsed - ran
 	m.lastTick = now
 	m.zkState = t.ZooKeeper
+	if !t.ZooKeeper.Disconnected {
+		m.lastConnectedAt = now
+	}
 	m.peers.elapse(now, ran, paused)
 	m.peers.recordRejections(now, t.Rejecting)
 	// Some actions wait until a vote has stood for a while. Time without ZooKeeper does not count, because this broker would not

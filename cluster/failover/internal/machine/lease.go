@@ -37,13 +37,12 @@ func (m *Machine) ConfirmedUntil() Time {
 		return Forever
 	}
 	othersHaveZooKeeper := m.peers.countProbed((*peer).hasZooKeeper) > 0 // a peer responds, and is connected to ZooKeeper
-	zooKeeperRefuses := m.zkState.Disconnected && !m.zkState.Silent      // all its servers refuse connections, and none is silent
 	switch {
 	case m.zkState.Expiring && othersHaveZooKeeper:
 		return never // its ZooKeeper session is about to expire, and the others will then replace it
 	case m.lease.mustVerifyRoles && (othersHaveZooKeeper || m.hasZooKeeper()):
 		return never // its leaderships may have moved, and ZooKeeper is up, so it must compare them first
-	case zooKeeperRefuses && !othersHaveZooKeeper:
+	case m.zooKeeperIsDown() && !othersHaveZooKeeper:
 		// ZooKeeper is down, so nobody can be replaced. Silence would not show that: this broker might be cut off from everybody.
 		return Forever
 	}

@@ -37,9 +37,10 @@ type Machine struct {
 	isolatedAt   Time // when the state last became Isolated
 	abstainUntil Time // after it was cut off from the cluster, the broker does not vote until this time
 
-	membership *zkmeta.Membership // the registrations, members and votes, as last read from ZooKeeper
-	zkState    ZooKeeperState
-	supported  bool // there are other brokers, and all support fail-over
+	membership      *zkmeta.Membership // the registrations, members and votes, as last read from ZooKeeper
+	zkState         ZooKeeperState
+	lastConnectedAt Time // the last tick at which this broker was connected to ZooKeeper
+	supported       bool // there are other brokers, and all support fail-over
 
 	// These two are built from membership, and cover only the members that are registered.
 	peers  peers  // adds the results of this broker's probes; empty while fail-over is off
@@ -104,6 +105,16 @@ func (m *Machine) updateLinks(now Time) {
 func (m *Machine) isController() bool { return m.membership.Controller == m.self.Broker }
 
 func (m *Machine) hasZooKeeper() bool { return !m.zkState.Disconnected && !m.zkState.Silent }
+
+// zooKeeperIsDown reports whether all servers of ZooKeeper refuse connections, and no peer has said that it still has one. A peer that
+// does shows that zookeeper.connect lacks a server, or that a firewall refuses this broker. Peers get a timeout to notice the loss.
+func (m *Machine) zooKeeperIsDown() bool {
+	keptZooKeeper := func(p *peer) bool {
+		return p.response&HasZooKeeper != 0 && p.lastAnsweredProbeAt >= m.lastConnectedAt+m.Timeout()
+	}
+	allRefuse := m.zkState.Disconnected && !m.zkState.Silent
+	return allRefuse && m.peers.countProbed(keptZooKeeper) == 0
+}
 
 // seesOwnRegistration reports whether the last read of ZooKeeper showed the registration m.self, in the session of that read.
 func (m *Machine) seesOwnRegistration() bool {
