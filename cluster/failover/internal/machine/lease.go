@@ -68,19 +68,10 @@ func (l *lease) requireRolesCheck(now Time) {
 	l.mustVerifySince = now
 }
 
-// mayBeDemoted reports whether the controller may move this broker's leaderships because of its broken links. The request
-// that announces such a move may not reach this broker.
+// mayBeDemoted reports whether the controller may move this broker's leaderships, while the request that announces the move may not
+// reach this broker. That holds also if the controller is cut off and demotes nobody, because it still carries out an operator's election.
 func (m *Machine) mayBeDemoted() bool {
 	// allLinks has the broken links according to all votes. If a broker is Faulty, all its links count as broken.
 	links := m.ballot.allLinks
-	hasBrokenLinks := links.Faulty[m.self.Broker] || links.Count(m.self.Broker) > 0
-	if !hasBrokenLinks {
-		return false
-	}
-	if m.isController() && m.ballot.hasOutageQuorum(m.self) {
-		return true // a quorum cannot reach this broker, so a new controller is about to take over and may demote it
-	}
-	// The controller can demote this broker, unless the controller has voted that it is itself cut off from most members.
-	controllerMemberID := m.ballot.active[m.membership.Controller] // active maps broker ids to member ids
-	return !m.ballot.isCutOff(controllerMemberID)
+	return links.Faulty[m.self.Broker] || links.Count(m.self.Broker) > 0
 }
