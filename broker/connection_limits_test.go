@@ -115,7 +115,8 @@ func TestClientRequestsOfBrokersPassMaxConnections(t *testing.T) {
 				t.Cleanup(func() { conn.Close() })
 				conn.SetDeadline(time.Now().Add(time.Minute))
 				send := authn.RoundTripOn(conn, clientID)
-				versions := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: software, ClientSoftwareVersion: protocol.BrokerSoftwareVersion}
+				versions := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: software}
+				versions.ClientSoftwareVersion = protocol.BrokerSoftwareVersion
 				if _, err := send(versions); err != nil {
 					t.Fatalf("ApiVersions of %s: %v", clientID, err)
 				}

@@ -14,7 +14,8 @@ import (
 
 // startWithEnsemble starts three brokers that see three ZooKeeper servers. The caller closes the cluster.
 func startWithEnsemble(t *testing.T) *simulator.Cluster {
-	s := simulator.New(t, simulator.Config{Brokers: 3, Seed: 1, Properties: map[string]string{"zookeeper.connect": simulator.EnsembleConnect()}})
+	properties := map[string]string{"zookeeper.connect": simulator.EnsembleConnect()}
+	s := simulator.New(t, simulator.Config{Brokers: 3, Seed: 1, Properties: properties})
 	for i := range simulator.FrontCount {
 		s.ZooKeeper.StartFront(i)
 	}

@@ -135,7 +135,8 @@ func startMembers(s *simulator.Cluster) []*simulator.Node {
 	brokers[0], brokers[i] = brokers[i], brokers[0]
 	creator := s.NewWire()
 	defer creator.Close()
-	if err := simulator.CreateSpreadTopic(creator, simulator.MainTopic, int32(len(brokers)), map[string]string{"min.insync.replicas": "2"}); err != nil {
+	configs := map[string]string{"min.insync.replicas": "2"}
+	if err := simulator.CreateSpreadTopic(creator, simulator.MainTopic, int32(len(brokers)), configs); err != nil {
 		s.T.Error(err)
 	}
 	s.Watched = simulator.MainPartitions()

@@ -101,7 +101,12 @@ func TestFailedLookupKeepsAddresses(t *testing.T) {
 		for _, c := range []struct {
 			failure error
 			want    bool
-		}{{nil, true}, {&net.DNSError{IsTimeout: true}, true}, {&net.DNSError{IsTemporary: true}, true}, {&net.DNSError{IsNotFound: true}, false}} {
+		}{
+			{nil, true},
+			{&net.DNSError{IsTimeout: true}, true},
+			{&net.DNSError{IsTemporary: true}, true},
+			{&net.DNSError{IsNotFound: true}, false},
+		} {
 			failure = c.failure
 			time.Sleep(refreshEvery)
 			h.has(t.Context(), "10.0.0.9") // a stranger causes a refresh
