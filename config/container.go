@@ -45,7 +45,8 @@ func loadContainer(root, file string, environ, overrides []string) (*Settings, R
 		return nil, Report{}, err
 	}
 	c.AddDefaults(dirs, isKRaft) // for the listeners and the broker id
-	if brokers == unknownSize && c.DefaultsToSingleBroker() {
+	// The image's default wins over the list of controllers. Some of them may be down, or may not be brokers at all.
+	if c.DefaultsToSingleBroker() {
 		brokers = 1
 	}
 	// By default, ZooKeeper runs inside the broker, and a new group starts without a delay.

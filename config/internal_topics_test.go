@@ -16,7 +16,7 @@ func TestNodesForKRaftHaveTheSameDefaults(t *testing.T) {
 		want        string // offsets, transactions and the state of share groups, as replicas/min.isr
 	}{
 		"three nodes":         {cluster, "3 3/2 3/2"},
-		"three of Bitnami's":  {strings.ReplaceAll(cluster, "KAFKA_", "KAFKA_CFG_"), "3 3/2 3/2"},
+		"three of Bitnami's":  {strings.ReplaceAll(cluster, "KAFKA_", "KAFKA_CFG_"), "1 1/1 1/1"},
 		"two nodes":           {twoNodes, "2 2/1 2/1"},
 		"the operator's wish": {cluster + "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1\nKAFKA_TRANSACTION_STATE_LOG_MIN_ISR=1\n", "1 3/1 1/1"},
 	} {
