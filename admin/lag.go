@@ -25,6 +25,8 @@ type GroupLag struct {
 	Err         error // why the committed offsets are missing
 	offsetErr   error // why the committed offset of a single partition is missing; only LagsAt sets it
 	complete    bool  // no committed offset and no end offset is unknown; deleted topics do not count
+
+	unknownOffsets []topicPartition // the partitions for which the coordinator has sent an error instead of an offset
 }
 
 // PartitionLag is a partition for which a group has committed an offset, or which a member reads.
@@ -72,6 +74,11 @@ func Lags(ctx context.Context, client *kadm.Client, groups ...Group) (lags []Gro
 			fetched.Err = errUndescribed
 		}
 		lag := GroupLag{Partitions: partitionsOf(fetched.Fetched, g.Members), Err: fetched.Err}
+		fetched.Fetched.Each(func(o kadm.OffsetResponse) {
+			if o.Err != nil {
+				lag.unknownOffsets = append(lag.unknownOffsets, topicPartition{o.Topic, o.Partition})
+			}
+		})
 		for _, p := range lag.Partitions {
 			topics.Add(p.Topic)
 		}

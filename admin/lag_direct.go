@@ -79,6 +79,7 @@ func (g namedLag) add(topic string, partition int32, code int16, offset int64) {
 		return
 	case err != nil:
 		g.offsetErr = &PartitionError{Topic: topic, Partition: partition, Err: err}
+		g.unknownOffsets = append(g.unknownOffsets, topicPartition{topic, partition})
 		offset = diagnose.Unknown
 	}
 	g.Partitions = append(g.Partitions, PartitionLag{Topic: topic, Partition: partition, Committed: offset, End: diagnose.Unknown})

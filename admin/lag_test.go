@@ -52,11 +52,7 @@ func TestLagOfGroup(t *testing.T) {
 // The group is 10 records behind in each of two partitions.
 func TestLagsAtReportsErrorsOfPartitions(t *testing.T) {
 	for want, amend := range map[*kerr.Error]func(kmsg.Response){
-		kerr.UnstableOffsetCommit: func(resp kmsg.Response) {
-			if r, ok := resp.(*kmsg.OffsetFetchResponse); ok {
-				r.Groups[0].Topics[0].Partitions[1].ErrorCode = kerr.UnstableOffsetCommit.Code
-			}
-		},
+		kerr.UnstableOffsetCommit: failSecondOffset,
 		kerr.LeaderNotAvailable: func(resp kmsg.Response) {
 			if r, ok := resp.(*kmsg.MetadataResponse); ok && len(r.Topics) > 0 {
 				r.Topics[0].Partitions[1].Leader = -1
@@ -73,7 +69,24 @@ func TestLagsAtReportsErrorsOfPartitions(t *testing.T) {
 			if lag := lags[0]; !errors.Is(err, want) || lag.Total() != 10 || lag.complete || len(lag.Partitions) != 2 {
 				t.Errorf("got %+v and the error %v", lag, err)
 			}
+			if len(lags[0].Uncommitted) > 0 {
+				t.Error(lags[0].UncommittedText())
+			}
 		})
+	}
+}
+
+func failSecondOffset(resp kmsg.Response) {
+	if r, ok := resp.(*kmsg.OffsetFetchResponse); ok {
+		r.Groups[0].Topics[0].Partitions[1].ErrorCode = kerr.UnstableOffsetCommit.Code
+	}
+}
+
+func TestOffsetWithAnErrorIsNotUncommitted(t *testing.T) {
+	mock := &admintest.Cluster{Size: admintest.Size{Brokers: 3, Topics: 1, PartitionsPerTopic: 2, Groups: 1}, Amend: failSecondOffset}
+	lags, err := Lags(t.Context(), kadm.NewClient(startMock(t, mock)), Group{Name: "group-000000"})
+	if lag := lags[0]; err != nil || lag.Total() != 10 || !lag.IsPartial() || len(lag.Uncommitted) > 0 {
+		t.Errorf("got %+v and the error %v", lag, err)
 	}
 }
 

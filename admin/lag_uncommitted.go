@@ -48,6 +48,12 @@ func (g *GroupLag) setUncommitted(logs *lagLogs) {
 		}
 		rest[p.Topic] = u
 	}
+	for _, tp := range g.unknownOffsets { // the group may have an offset
+		if u, seen := rest[tp.topic]; seen {
+			u.removePartition(logs.bounds[tp])
+			rest[tp.topic] = u
+		}
+	}
 	maps.DeleteFunc(rest, func(_ string, u Uncommitted) bool { return u.Partitions == 0 })
 	g.Uncommitted = rest
 }
