@@ -3,6 +3,7 @@ package explain
 import (
 	"fmt"
 	"math"
+	"strings"
 
 	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
 )
@@ -24,6 +25,9 @@ func withNumberRange(message string) string {
 	value, setting, kind, rest := match[1], match[2], match[3], match[4]
 	if rest != "" { // the broker names its own bounds, which are narrower
 		return fmt.Sprintf("%s is out of range for %s%s", value, setting, rest)
+	}
+	if strings.HasPrefix(value, "-") { // the lower limit of most settings is far above that of their type
+		return fmt.Sprintf("%s is too small for %s", value, setting)
 	}
 	return fmt.Sprintf("%s is out of range for %s, which takes at most %d", value, setting, largestOf[kind])
 }
