@@ -158,7 +158,6 @@ func TestRebuildWithoutBackup(t *testing.T) {
 	s.check("/brokers/topics/orders/partitions/0/state", `"leader":-1,"leader_epoch":3000010,"isr":[]`)
 }
 
-// A log that never had a record does not say its topic's id. The next host may have the records.
 // The user can take any time to agree to a plan.
 func TestRestoreNoticesABrokerThatStartsDuringTheQuestion(t *testing.T) {
 	for path, want := range map[string]string{"/brokers/ids/1": "stop all brokers", "/controller_epoch": "meanwhile"} {
@@ -179,6 +178,7 @@ func TestRestoreNoticesABrokerThatStartsDuringTheQuestion(t *testing.T) {
 	}
 }
 
+// A log that never had a record does not say its topic's id. The next host may have the records.
 func TestRebuildBeginsWithEmptyLogs(t *testing.T) {
 	s := newSite(t)
 	for _, broker := range []int32{1, 2} {
