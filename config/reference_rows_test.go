@@ -113,7 +113,11 @@ func brokerRow(p *property) ReferenceRow {
 	for _, other := range []struct {
 		defaults map[string]string
 		when     string
-	}{{builtInProperties, "without a file"}, {smallClusterDefaults(1), "with the embedded ZooKeeper"}, {withRemoteURL, "with `" + remoteURLProperty + "`"}} {
+	}{
+		{builtInProperties, "without a file"},
+		{smallClusterDefaults(1), "or [more](clusters.md#internal-topics) with the embedded ZooKeeper"},
+		{withRemoteURL, "with `" + remoteURLProperty + "`"},
+	} {
 		if value, differs := other.defaults[p.name]; differs {
 			r.Default = strings.TrimPrefix(r.Default+"; "+ReferenceValue(p.name, value)+" "+other.when, "; ")
 		}
