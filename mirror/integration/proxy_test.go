@@ -29,18 +29,25 @@ type sourceProxy struct {
 func withProxy(t *testing.T, test func(t *testing.T, source, target *site, proxy *sourceProxy)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		there, here, proxy := simulator.NewHost(), simulator.NewHost(), &sourceProxy{}
+		there, here := simulator.NewHost(), simulator.NewHost()
 		source := newSite(t, there, sourceAddress)
 		simulator.CreateTopic(t, source.client, "t", 1, nil)
-		listener := here.Listen(sourceAddress)
-		var running sync.WaitGroup
-		running.Go(func() { proxy.accept(listener, there, &running) })
-		t.Cleanup(func() {
-			listener.Close()
-			running.Wait()
-		})
+		proxy := startProxy(t, here, there)
 		test(t, source, newSite(t, here, simulator.HostAddress), proxy)
 	})
+}
+
+// startProxy lets sourceAddress in the network of here lead to the source on there.
+func startProxy(t *testing.T, here, there *simulator.Host) *sourceProxy {
+	proxy := &sourceProxy{}
+	listener := here.Listen(sourceAddress)
+	var running sync.WaitGroup
+	running.Go(func() { proxy.accept(listener, there, &running) })
+	t.Cleanup(func() {
+		listener.Close()
+		running.Wait()
+	})
+	return proxy
 }
 
 // add adds a script. It sees the responses after the earlier ones.

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -240,6 +241,31 @@ func TestRangesKeepTheGapsOfCompaction(t *testing.T) {
 	})
 }
 
+// The first offsets take few bytes, as in the compacted part of a log. So the first estimate leaves a hole as large as the backlog.
+func TestMirrorLeavesALargeHoleToTheSession(t *testing.T) {
+	withSmallRanges(t, func(t *testing.T, source, target *site, proxy *sourceProxy) {
+		const sparseBatches, offsetsPerBatch, denseBatches = 70, 500, 300
+		keys := slices.Repeat([]string{string(make([]byte, smallBatch/offsetsPerBatch/2))}, offsetsPerBatch)
+		for range sparseBatches {
+			source.write(keys...)
+		}
+		source.fill("t", 0, denseBatches, smallBatch)
+		for range sparseBatches {
+			source.write(keys...)
+		}
+		var rangeBytes atomic.Int64
+		proxy.changeRanges(func(resp *kmsg.FetchResponse, _ *kmsg.FetchResponseTopicPartition) {
+			rangeBytes.Add(int64(recordBytes(resp)))
+		})
+		proxy.distant(roundTrip, 4<<20)
+		target.beginToFollow(source)
+		target.expectWholeCopy(source)
+		if n := rangeBytes.Load(); n == 0 || n > smallRate {
+			t.Errorf("the ranges have brought %d bytes without a look at the rate limit", n)
+		}
+	})
+}
+
 func TestMirrorGoesOnWhenRangesFail(t *testing.T) {
 	type response = kmsg.FetchResponse
 	type part = kmsg.FetchResponseTopicPartition
@@ -380,5 +406,54 @@ func TestRangesSurviveARestartOfEitherCluster(t *testing.T) {
 			s.continueOn(s.host)
 		}
 		target.expectWholeCopy(source)
+	})
+}
+
+func TestRangesGoOnAtANewLeaderHere(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		there, here := simulator.NewHost(), simulator.NewHost()
+		source := newSite(t, there, sourceAddress)
+		simulator.CreateTopic(t, source.client, "t", 1, nil)
+		source.fill("t", 0, smallBatches, smallBatch)
+		link := startProxy(t, here, there).distant(roundTrip, smallWindow)
+		members := newMembers(t, here, map[string]string{
+			mirrorconfig.BytesPerSecond: strconv.Itoa(smallRate), "default.replication.factor": "2",
+		})
+		members[1].beginToFollow(source)
+		members[1].reach(smallBatches / 3)
+		leader, follower := members[1], members[2]
+		if leader.mirror().Topics[0].Partitions[0].Leader == 2 {
+			leader, follower = follower, leader
+		}
+		before := link.ranges.Load()
+		leader.stop()
+		follower.reach(smallBatches)
+		if after := link.ranges.Load(); before == 0 || after == before {
+			t.Errorf("the first leader has fetched %d ranges, and the second one %d", before, after-before)
+		}
+		leader.start()
+		rounds() // it catches up, and leads again
+		leader.expectWholeCopy(source)
+		follower.expectWholeCopy(source)
+	})
+}
+
+func TestFailoverDuringATurnKeepsThePrefix(t *testing.T) {
+	withSmallRanges(t, func(t *testing.T, source, target *site, proxy *sourceProxy) {
+		link := proxy.distant(roundTrip, smallWindow)
+		source.fill("t", 0, smallBatches, smallBatch)
+		target.beginToFollow(source)
+		target.reach(smallBatches / 3)
+		target.failOver()
+		copied := target.wholeSegment()
+		rounds() // the ranges that were under way arrive
+		if !bytes.Equal(target.wholeSegment(), copied) || !bytes.HasPrefix(source.wholeSegment(), copied) {
+			t.Error("the copy has changed after the switch, or differs from the source")
+		}
+		if link.ranges.Load() == 0 || target.endOf("t", 0) == smallBatches {
+			t.Error("the switch has come outside of a turn")
+		}
+		target.write("a")
 	})
 }

@@ -52,11 +52,17 @@ func newSite(t *testing.T, h *simulator.Host, address string) *site {
 
 // newClusterSites returns a source, and two brokers of one target cluster by their ids. The target also gets the properties.
 func newClusterSites(t *testing.T, properties map[string]string) (source *site, members map[int32]*site) {
-	z := simulator.NewHostZooKeeper(t, simulator.NewHost())
+	h := simulator.NewHost()
+	source = newSite(t, h.Neighbour(), sourceAddress)
+	return source, newMembers(t, h, properties)
+}
+
+// newMembers starts ZooKeeper on a host, and two brokers beside it.
+func newMembers(t *testing.T, h *simulator.Host, properties map[string]string) map[int32]*site {
+	z := simulator.NewHostZooKeeper(t, h)
 	z.Start()
 	t.Cleanup(z.Stop)
-	source = newSite(t, z.Host.Neighbour(), sourceAddress)
-	members = map[int32]*site{}
+	members := map[int32]*site{}
 	for id := 1; id <= 2; id++ {
 		s := &site{T: t, host: z.Host.Neighbour(), address: simulator.MemberAddress(id), properties: simulator.MemberProperties(id)}
 		s.properties["log.dirs"] = "/a"
@@ -66,7 +72,7 @@ func newClusterSites(t *testing.T, properties map[string]string) (source *site, 
 		t.Cleanup(s.stop)
 		members[int32(id)] = s
 	}
-	return source, members
+	return members
 }
 
 // sourcesDir returns a folder in which the mirror "old" leads to sourceAddress.

@@ -94,6 +94,7 @@ func (e *extraConns) free(preferred *source.Conn) *source.Conn {
 type rangeFetch struct {
 	conn   *source.Conn
 	offset int64
+	bytes  int64         // that the request asks for
 	done   chan struct{} // closed when the fields below are set
 
 	part     *kmsg.FetchResponseTopicPartition // its records are valid until extraConns.release
@@ -105,7 +106,7 @@ type rangeFetch struct {
 // fetch begins to fetch a range over a free connection, and returns at once.
 func (e *extraConns) fetch(conn *source.Conn, p *Partition, offset, bytes int64) *rangeFetch {
 	e.busy[conn] = true
-	r := &rangeFetch{conn: conn, offset: offset, done: make(chan struct{})}
+	r := &rangeFetch{conn: conn, offset: offset, bytes: bytes, done: make(chan struct{})}
 	req := rangeRequest(p, offset, int32(bytes))
 	e.goroutines.Go(func() {
 		defer close(r.done)

@@ -12,8 +12,8 @@ import (
 )
 
 // This file plans and appends the ranges of a partition while its fetcher reads ahead (read_ahead.go). A "range" is one fetch. It
-// begins at an estimated offset (density.go), and should reach a little into the next range. If it ends too early, one more fetch
-// fills the "hole".
+// begins at an estimated offset (density.go), and should reach a little into the next range. If it ends too early, further fetches
+// fill the "hole".
 //
 // Ranges are appended in the order of their offsets, and the log takes from each connection only what it would take after a
 // reconnect: the range must repeat the last batch here, and that batch is compared. Only the connection that has brought the last
@@ -29,6 +29,7 @@ type turn struct {
 	ranges     []*rangeFetch // under way or done, by offset
 	nextOffset int64         // where the range after them begins
 	lastConn   *source.Conn  // the connection that has brought or confirmed the last batch here; nil for that of the session
+	holeFills  int           // the fetches so far for the hole in front of ranges
 	appendedAt time.Time     // of the last range
 	appendErr  error
 }
@@ -51,11 +52,6 @@ func (t *turn) firstOffset(conn *source.Conn) int64 {
 func (f *fetcher) continueTurn(ctx context.Context) error {
 	t := f.ahead.turn
 	p := t.partition
-	if p.closed.Load() {
-		f.closeExtra() // its ranges are of no use
-		f.endTurn()
-		return nil
-	}
 	if err := p.checkSourceMetadata(); err != nil {
 		return err
 	}
@@ -70,7 +66,9 @@ func (f *fetcher) continueTurn(ctx context.Context) error {
 		if err := f.takeRange(ctx); err != nil {
 			return err
 		}
-		f.fillHole()
+		if err := f.fillHole(); err != nil {
+			return err
+		}
 		f.beginRanges()
 	}
 	if len(t.ranges) == 0 {
@@ -114,21 +112,30 @@ func (f *fetcher) beginRanges() {
 	}
 }
 
+// maxHoleFills is how many fetches a hole may take. They come one after the other, and wait neither for the rate limit nor for the
+// end of the turn. A hole can be as large as the backlog, if the estimate is from a compacted part of the log.
+const maxHoleFills = extraConnections
+
 // fillHole begins a range in front of the others, if the next one does not continue the log. A connection must be free.
-func (f *fetcher) fillHole() {
-	conns := f.ahead.conns
+func (f *fetcher) fillHole() error {
 	t := f.ahead.turn
 	if len(t.ranges) == 0 {
-		return
+		return nil
 	}
 	next := t.ranges[0]
 	if next.offset <= t.firstOffset(next.conn) {
-		return
+		t.holeFills = 0
+		return nil
 	}
-	conn := conns.free(t.lastConn)
+	if t.holeFills == maxHoleFills {
+		return errors.New("the offsets of the source take far more bytes than estimated")
+	}
+	t.holeFills++
+	conn := f.ahead.conns.free(t.lastConn)
 	offset := t.firstOffset(conn)
-	bytes := t.density.bytesFor(next.offset-offset, min(conns.rangeMemory, f.sizes.total))
+	bytes := t.density.bytesFor(next.offset-offset, min(next.bytes, f.sizes.total))
 	t.ranges = slices.Insert(t.ranges, 0, f.beginRange(conn, offset, bytes))
+	return nil
 }
 
 // beginRange counts a range for the rate limit before it has come. So the ranges that are under way, or never appended, count too.

@@ -121,6 +121,11 @@ func (f *fetcher) readAhead(ctx context.Context) {
 	if a.conns == nil {
 		return
 	}
+	if a.turn != nil && a.turn.partition.closed.Load() {
+		f.closeExtra() // its ranges are of no use
+		f.endTurn()
+		return
+	}
 	isOpen, err := a.conns.state()
 	if a.turn != nil {
 		err = f.continueTurn(ctx)
