@@ -52,7 +52,7 @@ func TestSmallestMemory(t *testing.T) {
 	options.Cgroup, err = harness.MemoryCgroup(t, limit)
 	if err != nil {
 		t.Logf("no cgroup enforces the limit, so only the broker's peak is checked: %v", err)
-		options.Env = append(options.Env, fmt.Sprint("GOMEMLIMIT=", limit/4*3))
+		options.Env = append(options.Env, "AUTOMEMLIMIT="+harness.HeapShare(t, limit))
 	}
 
 	for round := range 2 {

@@ -5,7 +5,32 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"syscall"
 )
+
+// HeapShare returns the value of AUTOMEMLIMIT with which a broker has the heap of a host with this much memory, or of this host
+// if it has less. The variable sets the heap's part of the memory. GOMEMLIMIT would also end the broker's tuning of the collector.
+func HeapShare(t TB, memoryBytes int) string {
+	t.Helper()
+	const usualShare = 0.75
+	return fmt.Sprint(usualShare * min(float64(memoryBytes)/float64(availableMemory(t)), 1))
+}
+
+// availableMemory returns the memory of the container or the machine, in bytes.
+func availableMemory(t TB) uint64 {
+	t.Helper()
+	var machine syscall.Sysinfo_t
+	if err := syscall.Sysinfo(&machine); err != nil {
+		t.Fatal(err)
+	}
+	total := machine.Totalram * uint64(machine.Unit)
+	text, _ := os.ReadFile("/sys/fs/cgroup/memory.max") // only containers have it
+	limit, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
+	if err != nil {
+		return total
+	}
+	return min(total, limit)
+}
 
 // Memory calls MemoryOf for this process.
 func (p *Process) Memory(line string) int {

@@ -6,13 +6,10 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -84,26 +81,8 @@ func start(t *testing.T, properties ...string) *victim {
 // growth are those of a broker with 1 GiB of memory.
 func startSmall(t *testing.T, properties ...string) *victim {
 	t.Helper()
-	const heap = 768 << 20
-	// The variable sets the heap's part of the memory. GOMEMLIMIT would also end the broker's tuning of the collector.
-	t.Setenv("AUTOMEMLIMIT", fmt.Sprint(min(heap/float64(availableMemory(t)), 0.75)))
+	t.Setenv("AUTOMEMLIMIT", harness.HeapShare(t, 1<<30))
 	return start(t, properties...)
-}
-
-// availableMemory returns the memory of the container or the machine, in bytes.
-func availableMemory(t *testing.T) uint64 {
-	t.Helper()
-	var machine syscall.Sysinfo_t
-	if err := syscall.Sysinfo(&machine); err != nil {
-		t.Fatal(err)
-	}
-	total := machine.Totalram * uint64(machine.Unit)
-	text, _ := os.ReadFile("/sys/fs/cgroup/memory.max") // only containers have it
-	limit, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
-	if err != nil {
-		return total
-	}
-	return min(total, limit)
 }
 
 // grown returns the difference between the broker's peak memory and its memory before the
