@@ -11,6 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker/internal/heap"
 	"github.com/gracchus-mq/gracchus/broker/internal/hostenv"
+	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -39,6 +40,7 @@ func RunWith(ctx context.Context, settings *config.Settings, report config.Repor
 	env := HostEnv(logger)
 	heapBytes, endStartupTuning := heap.Limit(logger, heap.Available)
 	env.HeapBytes = heapBytes
+	limitProcessors(heapBytes, logger)
 	sysmon.Enable() // keeps the Go runtime's monitoring thread awake under load, which saves CPU time
 	logReport(logger, report)
 	b, err := New(settings, env)
@@ -66,6 +68,16 @@ func RunWith(ctx context.Context, settings *config.Settings, report config.Repor
 		options.Ready(b)
 	}
 	return b.serveAndStop(ctx, logger)
+}
+
+// limitProcessors lets Go use only as many processors as the heap has room for.
+func limitProcessors(heapBytes int64, logger *slog.Logger) {
+	available := sysmon.Processors()
+	most := sizing.Of(heapBytes, available).MaxCores()
+	sysmon.LimitProcessors(most)
+	if most < available {
+		logger.Info("the broker uses only some of the cores, because each needs memory; with 1 GiB it uses all", "used", most, "cores", available)
+	}
 }
 
 // serveAndStop waits until ctx ends or the broker fails, and then stops the broker.

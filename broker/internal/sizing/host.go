@@ -19,7 +19,10 @@ func Of(heapBytes int64, cores int) Host {
 		heapBytes = defaultHeapBytes
 	}
 	h := Host{HeapBytes: heapBytes}
-	// A container with little memory often sees all cores of its host. Work on each of them would take memory that it does not have.
-	h.Cores = int(h.buffer(2, int64(max(cores, 1))))
+	h.Cores = min(max(cores, 1), h.MaxCores())
 	return h
 }
+
+// MaxCores is how many cores the heap has room for. A container with little memory often sees all cores of its host. Work on each
+// of them takes memory, and so do the buffers that each sync.Pool keeps for each of Go's processors.
+func (h Host) MaxCores() int { return int(h.buffer(2, math.MaxInt32)) }

@@ -127,6 +127,7 @@ func (r *reservation) recountIfDue() {
 			// The processor limit of the container may have changed. Go no longer follows it by
 			// itself once GOMAXPROCS was called.
 			runtime.SetDefaultGOMAXPROCS()
+			applyProcessorLimit()
 		}
 		r.countedAt = time.Now()
 		r.usual = runtime.GOMAXPROCS(0)

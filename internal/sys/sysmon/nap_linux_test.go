@@ -3,6 +3,7 @@ package sysmon
 import (
 	"runtime"
 	"testing"
+	"time"
 )
 
 // The goroutine ends when there are no more calls, and leaves the number of processors as it was.
@@ -30,6 +31,25 @@ func TestSpare(t *testing.T) {
 		if now := runtime.GOMAXPROCS(0); now != step.want || got != (step.want == 5) {
 			t.Errorf("with %v processors in use: %d processors, spare %v; want %d", step.inUse, now, got, step.want)
 		}
+	}
+}
+
+func TestLimitOutlastsARecount(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(4))
+	defer LimitProcessors(0)
+	t.Setenv("GOMAXPROCS", "")
+	LimitProcessors(8)
+	if got := Processors(); got != 4 {
+		t.Errorf("%d processors below the limit, want 4 as before", got)
+	}
+	LimitProcessors(1)
+	if got := Processors(); got != 1 {
+		t.Errorf("%d processors, want the limit of 1", got)
+	}
+	r := reservation{countedAt: time.Now().Add(-2 * recountAfter)}
+	r.remove()
+	if got := Processors(); got != 1 {
+		t.Errorf("%d processors after a recount, want the limit of 1", got)
 	}
 }
 
