@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"context"
 	"errors"
 	"io"
 	"log/slog"
@@ -15,7 +16,9 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/authn"
 )
@@ -127,6 +130,40 @@ func TestClientRequestsOfBrokersPassMaxConnections(t *testing.T) {
 			if (err == nil) != c.passes {
 				t.Errorf("Produce of %s with the software %s: error %v", c.clientID, c.software, err)
 			}
+		})
+	}
+}
+
+// Tiered storage fetches as a consumer does, and brokers ask each other for reports with DescribeConfigs. Each request is the first
+// on its connection here.
+func TestRequestsOfThePoolPassMaxConnections(t *testing.T) {
+	for _, req := range []kmsg.Request{kmsg.NewPtrFetchRequest(), kmsg.NewPtrDescribeConfigsRequest()} {
+		t.Run(kmsg.NameForKey(req.Key()), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := simulator.NewHost()
+				defer simulator.Stop(t, h.Start(t, map[string]string{"max.connections": "1"}))
+				dial := func(ctx context.Context) (net.Conn, error) { return h.Dial(ctx, simulator.HostAddress) }
+				client, err := dial(t.Context())
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer client.Close()
+				pool, err := peer.New(peer.Config{
+					BrokerID: 2, Listener: "PLAINTEXT", DialSelf: dial,
+					Dial: func(ctx context.Context, _ cluster.Endpoint) (net.Conn, error) { return dial(ctx) },
+				}, cluster.NewView())
+				if err != nil {
+					t.Fatal(err)
+				}
+				if err := pool.Start(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				defer pool.Stop(t.Context())
+				to := peer.Target{Broker: 1, Purpose: peer.ForReports, Endpoint: cluster.Endpoint{Host: "full", Port: 9092}}
+				if _, err := pool.Send(t.Context(), to, req); err != nil {
+					t.Error(err)
+				}
+			})
 		})
 	}
 }

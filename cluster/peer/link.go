@@ -94,7 +94,8 @@ func (l *link) prepare(ctx context.Context, c *call) error {
 		l.conn.fail(err)
 		return err
 	}
-	if v.negotiate && l.conn.brokerVersions == nil { // this request needs to know which versions the broker supports
+	needsApiVersions := v.negotiate || v.likeClient
+	if needsApiVersions && l.conn.brokerVersions == nil {
 		if err := l.negotiate(ctx); err != nil {
 			return err
 		}

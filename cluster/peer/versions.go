@@ -13,6 +13,9 @@ type version struct {
 	max       int16 // the fixed version, or the highest one to negotiate
 	min       int16 // used only if negotiate is set
 	negotiate bool
+	// likeClient means that the request looks like that of a client. At its connection limits, the receiver serves it only if an
+	// ApiVersions request on that connection has named the software of brokers.
+	likeClient bool
 }
 
 // versionOf returns false for requests that brokers do not send to each other.
@@ -21,7 +24,7 @@ func versionOf(key int16) (version, bool) {
 	case kmsg.Produce: // a broker passes the records of relay topics on to other topics
 		return version{max: 8}, true
 	case kmsg.Fetch:
-		return version{max: 17}, true
+		return version{max: 17, likeClient: true}, true
 	case kmsg.ListOffsets:
 		return version{max: 9}, true
 	case kmsg.LeaderAndISR:
@@ -37,7 +40,7 @@ func versionOf(key int16) (version, bool) {
 	case kmsg.AddPartitionsToTxn:
 		return version{min: 4, max: 5, negotiate: true}, true
 	case kmsg.DescribeConfigs: // brokers ask each other for status reports, such as those about share groups
-		return version{max: 4}, true
+		return version{max: 4, likeClient: true}, true
 	case kmsg.WriteTxnMarkers:
 		return version{max: 1}, true
 	case kmsg.AlterPartition:
