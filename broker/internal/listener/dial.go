@@ -35,30 +35,48 @@ func (e *TLSError) Unwrap() error { return e.Err }
 // Dial connects to another broker. It does the TLS handshake and SASL authentication if the listener
 // requires them.
 func (d *Dialer) Dial(ctx context.Context, e cluster.Endpoint) (net.Conn, error) {
-	conn, err := d.Env.Dial(ctx, e.Address())
-	if err != nil {
-		return nil, &peer.ConnectError{Err: err}
+	conn, err := d.connect(ctx, e, protocol.BrokerALPN) // lets this broker log in although clients fill the other one's limits
+	if refusesALPN(err) {
+		conn, err = d.connect(ctx, e)
 	}
-	if strings.HasSuffix(e.SecurityProtocol, "SSL") {
-		encrypted, err := d.encrypt(ctx, conn, e)
-		if err != nil {
-			conn.Close()
-			return nil, &TLSError{Err: err}
-		}
-		conn = encrypted
+	if err != nil {
+		return nil, err
 	}
 	return d.authenticate(ctx, conn, e)
 }
 
+// refusesALPN reports whether a server has ended the handshake because it has other application protocols. No broker does that, but
+// a proxy that ends TLS may. crypto/tls has no error type for this alert.
+func refusesALPN(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "tls: no application protocol")
+}
+
+// connect opens a connection. If the listener has TLS, it does the handshake, and offers the application protocols in alpn.
+func (d *Dialer) connect(ctx context.Context, e cluster.Endpoint, alpn ...string) (net.Conn, error) {
+	conn, err := d.Env.Dial(ctx, e.Address())
+	if err != nil {
+		return nil, &peer.ConnectError{Err: err}
+	}
+	if !strings.HasSuffix(e.SecurityProtocol, "SSL") {
+		return conn, nil
+	}
+	encrypted, err := d.encrypt(ctx, conn, e, alpn)
+	if err != nil {
+		conn.Close()
+		return nil, &TLSError{Err: err}
+	}
+	return encrypted, nil
+}
+
 // encrypt makes a connection to another broker a TLS connection. It uses the certificates of this
 // broker's listener with the same name, or, if there are none, those of its inter-broker listener.
-func (d *Dialer) encrypt(ctx context.Context, conn net.Conn, e cluster.Endpoint) (net.Conn, error) {
+func (d *Dialer) encrypt(ctx context.Context, conn net.Conn, e cluster.Endpoint, alpn []string) (net.Conn, error) {
 	endpoint := cmp.Or(d.Certificates.Get(e.Listener), d.Certificates.Get(d.Settings.InterBroker))
 	if endpoint == nil {
 		return nil, fmt.Errorf("listener %s of the other broker uses TLS, and this broker has no certificates for it", e.Listener)
 	}
 	settings := endpoint.Client(e.Host)
-	settings.NextProtos = []string{protocol.BrokerALPN} // lets this broker log in although clients fill the other one's limits
+	settings.NextProtos = alpn
 	return hostenv.Handshake(ctx, conn, settings)
 }
 
