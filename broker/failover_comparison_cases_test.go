@@ -37,6 +37,10 @@ func TestFailoverComparisonCases(t *testing.T) {
 		{"an election while two are cut from two", plan(4, 4, three,
 			planFault{kind: faultSplit, victim: 2, others: []int32{4}, length: 12 * second},
 			planFault{kind: faultElection, at: 4 * second, length: 2 * second})},
+		{"a reassignment while a ZooKeeper server is silent", faultPlan{seed: 51, brokers: 6, successor: 3, factors: mixed, minISR: 2,
+			session: 6 * second, faults: []planFault{
+				{kind: faultReassignment, at: planLead, length: 2 * second},
+				{kind: faultSilentServer, victim: 5, at: planLead, length: 25 * second}}}},
 		{"three and four with ZooKeeper", faultPlan{seed: 434, brokers: 7, empty: 6, successor: 7, factors: mixed, minISR: 1, session: 6 * second,
 			faults: []planFault{{kind: faultSplit, victim: 7, others: []int32{6, 4}, at: planLead, length: 25 * second}}}},
 		{"expired certificate and a pause", plan(3, 0, three,

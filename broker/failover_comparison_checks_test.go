@@ -13,6 +13,7 @@ const (
 	noticeableWait = 300 * time.Millisecond  // a producer stands during longer waits
 	extraPerEvent  = 3 * time.Second         // it may stand so much longer with fail-over
 	timeToKnow     = 1500 * time.Millisecond // a replaced broker may go on for so long
+	maxHandOver    = 5 * time.Second         // and so much longer in a planned change of leader, if it loses nothing
 	healPerEvent   = 8 * time.Second         // acks=all may stand so long if the cluster can heal
 	flappingShare  = 35                      // and for less than this percentage of the time that a link flaps
 )
@@ -97,6 +98,9 @@ func (c comparison) checkFencedFor(p planPartition, producer *simulator.TimedPro
 	var late []simulator.TimedRecord
 	for _, record := range producer.Acked {
 		from := record.Sent.Add(-timeToKnow)
+		if c.mayBeHandedOver(p, record) {
+			from = from.Add(-maxHandOver)
+		}
 		during := planSpan{from.Sub(r.zero), record.Acked.Sub(r.zero)}
 		if wasReplaced(record.Broker, r.operator.terms[p.TopicPartition], from, record.Acked) && c.plan.canKnow(record.Broker, during) {
 			late = append(late, record)
@@ -106,6 +110,13 @@ func (c comparison) checkFencedFor(p planPartition, producer *simulator.TimedPro
 		during := planSpan{late[0].Acked.Sub(r.zero), late[len(late)-1].Acked.Sub(r.zero)}
 		c.fail(p, producer.Acks, "not fenced: the replaced broker %d acknowledges %d %s during %v", late[0].Broker, len(late), what, during)
 	}
+}
+
+// mayBeHandedOver reports whether an operator has moved leaderships, and the last leader has the record. In such a move, ZooKeeper
+// names the successor first. The old leader then goes on until the successor has copied what it has acknowledged.
+func (c comparison) mayBeHandedOver(p planPartition, record simulator.TimedRecord) bool {
+	isPlanned := c.plan.has(faultReassignment) || c.plan.has(faultElection)
+	return isPlanned && record.IsIn(c.with.finalLogs[p.TopicPartition])
 }
 
 // wasReplaced reports whether ZooKeeper had named another leader at one time, and did not name the broker again until

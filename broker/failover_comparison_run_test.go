@@ -34,6 +34,7 @@ type planRun struct {
 	producers map[planLoad]*simulator.TimedProducer
 	// stragglers stay with the first leader of each partition, like a client with old metadata. Their waits do not count.
 	stragglers map[protocol.TopicPartition]*simulator.TimedProducer
+	finalLogs  map[protocol.TopicPartition][]byte // of the leaders after the recovery; nil if the cluster has not recovered
 }
 
 // planLoad names a producer.
@@ -64,6 +65,7 @@ func (p faultPlan) run(t *testing.T, failover bool, logger *slog.Logger) *planRu
 		r.measure()
 		if r.WithinEvery(planPace, 2*time.Minute, "all replicas are in place and in sync", r.recovered) {
 			r.checkDurable()
+			r.readFinalLogs()
 		}
 	})
 	return r
@@ -275,6 +277,15 @@ func (r *planRun) recovered() bool {
 		}
 	}
 	return true
+}
+
+// readFinalLogs fills r.finalLogs, because the checks run after the cluster has closed.
+func (r *planRun) readFinalLogs() {
+	r.finalLogs = map[protocol.TopicPartition][]byte{}
+	for _, p := range r.plan.partitions() {
+		leader := r.operator.leader(p.TopicPartition)
+		r.finalLogs[p.TopicPartition] = simulator.LogOf(r.Nodes[leader-1].Disk, p.TopicPartition)
+	}
 }
 
 // checkDurable looks for each record with acks=all in the log of the final leader.

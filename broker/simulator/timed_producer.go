@@ -60,7 +60,7 @@ func (p *TimedProducer) Run(stop <-chan struct{}) {
 	p.Wire.process = p.Cluster.Clients
 	defer p.Wire.Close()
 	for n := 0; !async.IsClosed(stop); n++ {
-		value := fmt.Appendf(nil, "<record %d with acks=%d>", n, p.Acks)
+		value := fmt.Appendf(nil, "<record %d with acks=%d, pinned to %d>", n, p.Acks, p.Pinned)
 		began := time.Now()
 		for tries := 1; !async.IsClosed(stop); tries++ {
 			sent := time.Now()
@@ -127,11 +127,14 @@ func (p *TimedProducer) sendWithoutAcks(req *kmsg.ProduceRequest) error {
 	return err
 }
 
+// IsIn reports whether the bytes of a log have the record.
+func (r TimedRecord) IsIn(log []byte) bool { return bytes.Contains(log, r.value) }
+
 // Lost returns the number of acknowledged records that a broker's replica lacks.
 func (p *TimedProducer) Lost(n *Node) (lost int) {
 	log := LogOf(n.Disk, p.target())
 	for _, r := range p.Acked {
-		if !bytes.Contains(log, r.value) {
+		if !r.IsIn(log) {
 			lost++
 		}
 	}
