@@ -20,9 +20,9 @@ func (r *Reader) readAhead(run *run, readEnd int64, q *query) {
 	c := r.cache
 	defer c.startQueuedLoads() // the loop below only puts the runs into a queue
 	run.countServed(readEnd)
-	windowSize := min(2*run.bytesReadInSequence, c.loadSizeLimit())
+	windowSize := min(2*run.bytesReadInSequence, c.loadSizeLimit(run))
 	// Memory comes in pages, and even a tiny segment takes a whole one. That limits the number of segments too.
-	maxLaterSegments := min(maxSegmentsAhead, c.loadSizeLimit()/pageSize)
+	maxLaterSegments := min(maxSegmentsAhead, c.loadSizeLimit(run)/pageSize)
 	// A read_committed consumer also needs each segment's list of aborted transactions. If this segment has transactions, the next
 	// ones probably have too, so their lists are fetched ahead.
 	needsAbortedLists := q.ReadCommitted && run.transactional
@@ -91,5 +91,6 @@ func (r *Reader) nextRun(previous *run, offset int64, q *query) (next *run, last
 	r.cache.recordUse(next) // keeps it from counting as idle
 	// The window keeps its size in the next segment.
 	next.bytesReadInSequence = max(next.bytesReadInSequence, previous.bytesReadInSequence)
+	next.neededLoadSize = max(next.neededLoadSize, previous.neededLoadSize)
 	return next, last
 }

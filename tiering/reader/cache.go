@@ -24,6 +24,10 @@ const (
 	// The limit of runs is one for each budgetPerRun bytes of memory, but no lower than minRuns.
 	budgetPerRun = 8 << 10
 	minRuns      = 2048
+
+	// maxWorkingBytes bounds cache.workingBytes. Filling a new page takes several times the processor time of filling a used one,
+	// because the kernel has to provide it. This size holds the loads of one consumer, and some of what it has read.
+	maxWorkingBytes = 48 << 20
 )
 
 // cache has the runs of all partitions, and loads them.
@@ -31,15 +35,17 @@ const (
 // Concurrency: mu guards the fields below it, and all partitions, runs and leases. It is never held during a download,
 // a checksum or a copy of batches. The caller of a method holds mu, unless the method's comment says otherwise.
 type cache struct {
-	store      *objects.Store
-	indexes    *indexes
-	failures   *failures
-	stats      *stats
-	isListed   func(s *remote.Segment, offset int64) bool // reports whether the catalog of remote segments still has the offset
-	turns      *turns                                     // a semaphore that keeps downloads from using all processors
-	maxRuns    int
-	maxLoads   int
-	goroutines async.Group
+	store    *objects.Store
+	indexes  *indexes
+	failures *failures
+	stats    *stats
+	isListed func(s *remote.Segment, offset int64) bool // reports whether the catalog of remote segments still has the offset
+	turns    *turns                                     // a semaphore that keeps downloads from using all processors
+	// workingBytes is how much memory the runs use in any case. They take more only as far as consumers gain by it.
+	workingBytes int64
+	maxRuns      int
+	maxLoads     int
+	goroutines   async.Group
 
 	memoryWaits, loadWaits budget.Shortages // how long consumers have waited for memory, and for a free download
 

@@ -22,6 +22,9 @@
 //  2. partly downloaded batches of other runs that also wait for memory;
 //  3. runs that nobody has used for a second, or whose consumer is very slow.
 //
+// New pages cost much more processor time than used ones. So the runs take more than 48 MiB, the "working memory", in only two cases:
+// a consumer is behind another one and will read the same batches, or a consumer needs a longer read-ahead for the store's delay.
+//
 // A response does not copy its batches, but borrows them from their run. That loan is a "lease". If the client stops
 // reading, these batches can be evicted like any others. The lease downloads the rest again when the client goes on.
 package reader

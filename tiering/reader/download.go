@@ -30,6 +30,7 @@ func (l *load) download(ctx context.Context) error {
 			if err := l.open(ctx, l.downloadedEnd); err != nil {
 				return err
 			}
+			l.growIfAwaited()
 		}
 		if err := l.step(); err != nil {
 			return err
@@ -53,6 +54,18 @@ func (l *load) open(ctx context.Context, position int64) error {
 		l.body = &body{ReadCloser: content, position: position, end: l.requestEnd}
 	}
 	return err
+}
+
+// growIfAwaited is called when the store has begun to respond. If the consumer has used up the read-ahead meanwhile, the next loads
+// may be twice as large. The wait before a consumer's first read does not count, because no read-ahead could have spared it.
+func (l *load) growIfAwaited() {
+	l.cache.mu.Lock()
+	defer l.cache.mu.Unlock()
+	r := l.run
+	if r.awaited() && r.bytesReadInSequence > 0 {
+		size := max(l.cache.loadSizeLimit(r), l.plan.to-l.startPosition) // whole chunks or batches can exceed the limit
+		r.neededLoadSize = 2 * size
+	}
 }
 
 // step reads and checks some pages.

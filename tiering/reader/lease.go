@@ -122,7 +122,11 @@ func (l *lease) Release() {
 	l.cache.mu.Lock()
 	defer l.cache.mu.Unlock()
 	l.leaveRun()
-	if l.sent && !l.partial {
+	switch cursors := &l.run.partition.cursors; {
+	case l.partial:
+		cursors.move(l.readOffset, cursor{first: l.readOffset, last: l.end.offset, movedAt: l.usedAt})
+	case l.sent:
+		cursors.move(l.readOffset, cursor{first: l.end.offset, last: l.end.offset, movedAt: l.usedAt})
 		l.markConsumed()
 	}
 	l.cache.startQueuedLoads() // they may have waited for the lease's memory

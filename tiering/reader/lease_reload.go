@@ -73,7 +73,7 @@ func (l *lease) requestLoad(position int64) {
 	l.usedAt = r.usedAt
 
 	// Read ahead to the end of the lease, but by at most one download.
-	oneLoadAhead := r.checkedEnd().position + c.loadSizeLimit()
+	oneLoadAhead := r.checkedEnd().position + c.loadSizeLimit(r)
 	r.readAheadEnd = max(r.readAheadEnd, min(l.end.position, oneLoadAhead))
 
 	// The cache gives priority to runs that a consumer waits for. So report a cache miss, as a consumer would.

@@ -1,6 +1,9 @@
 package reader
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // This file frees memory for a download. A run holds consecutive batches of one remote segment in memory (run.go), and a load is
 // one download that extends a run. A run waits for its load in cache.awaitedQueue if a consumer waits for it, and otherwise in
@@ -8,14 +11,18 @@ import "time"
 //
 // The callers of all functions hold the cache's lock.
 
-// makeRoom frees memory for the next load of the run needy, and reports whether that was enough. It has three stages:
+// makeRoom frees memory for the next load of the run needy, and reports whether that was enough. It has four stages:
 //
-//  1. It frees batches that consumers have read.
-//  2. If a consumer waits for needy, it frees batches that are only partly downloaded.
-//  3. If the cache's periodic tick is the caller, it evicts batches that nobody has read yet.
+//  1. It frees batches that all consumers have read, even if the load would fit, so that the load gets used pages.
+//  2. It frees batches that the latest consumer of their run has read.
+//  3. If a consumer waits for needy, it frees batches that are only partly downloaded.
+//  4. If the cache's periodic tick is the caller, it evicts batches that nobody has read yet.
 func (c *cache) makeRoom(needy *run, isTick bool) bool {
 	now := time.Now()
-	missing := c.freeConsumedBatches(needy, c.bytesToFree(needy), now)
+	neededByAny := func(r *run) int64 { return r.partition.cursors.lowestOffset(now) }
+	c.freeConsumedBatches(needy, c.bytesToReuse, neededByAny, now)
+	nothingMore := func(*run) int64 { return math.MaxInt64 }
+	missing := c.freeConsumedBatches(needy, c.bytesToFree, nothingMore, now)
 	if missing > 0 && needy.queue == &c.awaitedQueue {
 		sparedBytes := c.memory.limit / 4
 		if isTick && c.runningLoads == 0 { // no load is running that could complete a batch, so waiting would not help
@@ -28,6 +35,13 @@ func (c *cache) makeRoom(needy *run, isTick bool) bool {
 		missing = c.evictUnreadBatches(needy, missing, now)
 	}
 	return missing <= 0
+}
+
+// bytesToReuse returns how many bytes must be freed, so that a run's load takes no new pages beyond the working memory.
+func (c *cache) bytesToReuse(r *run) int64 {
+	p := c.plan(r)
+	newPages := p.pages - int64(len(c.memory.free))
+	return min(newPages*pageSize, c.memory.used+p.bytes()-c.workingBytes)
 }
 
 // bytesToFree returns how many bytes must be freed before a run can load. Zero or less means that the load fits.
@@ -47,21 +61,22 @@ func (c *cache) bytesToFree(r *run) int64 {
 	return m.used + loadBytes - m.limit
 }
 
-// freeConsumedBatches frees batches that consumers have read, beginning with the least recently used run. missing is how many bytes
-// needy lacks. The result is how many it still lacks.
-func (c *cache) freeConsumedBatches(needy *run, missing int64, now time.Time) int64 {
+// freeConsumedBatches frees batches that consumers have read, beginning with the least recently used run. lacks returns how many
+// bytes needy lacks, and keepFrom the offset from which a run keeps its records. The result is how many bytes needy still lacks.
+func (c *cache) freeConsumedBatches(needy *run, lacks, keepFrom func(*run) int64, now time.Time) int64 {
+	missing := lacks(needy)
 	for r := range runsOf(&c.runs) {
 		if missing <= 0 {
 			break
 		}
 		usedBefore := c.memory.used
-		r.dropConsumed(&c.memory, missing, now)
+		r.dropConsumed(&c.memory, missing, keepFrom(r), now)
 		readToEnd := r.firstMark().offset > r.segment.End // all batches up to the segment's end have been read and freed
 		if readToEnd && r != needy && !r.busy(now) {      // busy: background work or a fetch response uses the run
 			c.remove(r)
 		}
 		if c.memory.used != usedBefore || r == needy { // a change of needy itself may change the size of its load
-			missing = c.bytesToFree(needy)
+			missing = lacks(needy)
 		}
 	}
 	return missing

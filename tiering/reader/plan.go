@@ -40,17 +40,23 @@ func (c *cache) plan(r *run) plan {
 		// A consumer waits for r.loadSize bytes. The loads grow while it keeps reading.
 		wanted = max(wanted, r.loadSize, 2*r.bytesReadInSequence)
 	}
-	size := min(max(wanted, minLoad), c.loadSizeLimit())
+	size := min(max(wanted, minLoad), c.loadSizeLimit(r))
 	to := max(r.downloadedEnd+size, r.nextCheckEnd) // the next batch must be completed, even beyond the size limit
 	alignment := r.layout.alignment
 	to = min((to+alignment-1)/alignment*alignment, r.segmentSize()) // round up to a multiple of alignment
 	return plan{to: to, pages: pagesFor(to - r.pagesEnd()), scratch: r.layout.scratch}
 }
 
-// loadSizeLimit returns how many bytes one load may have. All consumers together should use about 3/4 of the memory. Each consumer
-// has about two loads in memory, so one load gets half of a consumer's share: 3/8 of the memory, divided by the number of consumers.
-func (c *cache) loadSizeLimit() int64 {
-	memoryPerLoad := c.memory.limit * 3 / 8 / int64(max(c.consumers, 1))
-	limit := min(memoryPerLoad, maxAhead, c.throttle.loadSizeLimit()) // the throttle enforces the quota for downloads
+// loadSizeLimit returns how many bytes one load of a run may have. That is its share of the working memory. If the store is too slow
+// for that, it is up to its share of all memory.
+func (c *cache) loadSizeLimit(r *run) int64 {
+	wanted := max(c.shareOfLoad(c.workingBytes), r.neededLoadSize)
+	limit := min(wanted, c.shareOfLoad(c.memory.limit), maxAhead, c.throttle.loadSizeLimit()) // the throttle enforces the quota
 	return max(limit, minLoad)
+}
+
+// shareOfLoad divides memory among loads. All consumers together should use about 3/4 of it. Each consumer has about two loads in
+// memory, so one load gets half of a consumer's share: 3/8 of the memory, divided by the number of consumers.
+func (c *cache) shareOfLoad(memoryBytes int64) int64 {
+	return memoryBytes * 3 / 8 / int64(max(c.consumers, 1))
 }

@@ -76,17 +76,18 @@ func New(cfg Config) *Reader {
 		stats:         &stats{topics: map[string]topicStats{}},
 	}
 	r.cache = &cache{
-		store:      cfg.Store,
-		indexes:    r.indexes,
-		failures:   r.failures,
-		stats:      r.stats,
-		isListed:   r.isListed,
-		turns:      newTurns(cfg.Limits.Processors, cfg.Producers),
-		maxLoads:   cfg.Limits.Downloads,
-		maxRuns:    max(int(budget/budgetPerRun), minRuns),
-		partitions: map[remote.Partition]*partition{},
-		memory:     memory{limit: runBytes},
-		throttle:   throttle{settings: cfg.Settings},
+		store:        cfg.Store,
+		indexes:      r.indexes,
+		failures:     r.failures,
+		stats:        r.stats,
+		isListed:     r.isListed,
+		turns:        newTurns(cfg.Limits.Processors, cfg.Producers),
+		workingBytes: min(runBytes, maxWorkingBytes),
+		maxLoads:     cfg.Limits.Downloads,
+		maxRuns:      max(int(budget/budgetPerRun), minRuns),
+		partitions:   map[remote.Partition]*partition{},
+		memory:       memory{limit: runBytes},
+		throttle:     throttle{settings: cfg.Settings},
 	}
 	return r
 }

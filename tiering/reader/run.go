@@ -61,6 +61,8 @@ type runDemand struct {
 	missedAt     time.Time // when a consumer last had to wait
 	loadSize     int64     // how many bytes to download for that waiting consumer
 	readAheadEnd int64     // the position up to which to read ahead
+	// neededLoadSize grows whenever the read-ahead was too short for the store's delay; see load.growIfAwaited.
+	neededLoadSize int64
 }
 
 // runLoadState has what one load of a run leaves for the next one.

@@ -35,12 +35,17 @@ func (r *run) busy(now time.Time) bool {
 	return held || r.loadTask.running || r.searchTask.running
 }
 
-// dropConsumed frees batches that the consumer has read and that no lease needs. It stops after about n bytes.
-func (r *run) dropConsumed(m *memory, n int64, now time.Time) {
+// dropConsumed frees batches that the consumer has read and that no lease needs. It stops after about n bytes, and keeps the
+// records from the offset keepFrom on.
+func (r *run) dropConsumed(m *memory, n, keepFrom int64, now time.Time) {
 	if len(r.pages) == 0 || r.consumerMark.position == r.firstMark().position {
 		return
 	}
-	r.moveFirstMark(r.markThatFrees(n), now)
+	target := r.markThatFrees(n)
+	if target.offset > keepFrom {
+		target = r.marks[r.lastMarkWhere(func(m mark) bool { return m.offset <= keepFrom })]
+	}
+	r.moveFirstMark(target, now)
 
 	// Free the pages before the new first mark. If no bytes remain, the partly used last page can go too. The run is then empty, so
 	// firstMark() and checkedEnd() are the same mark.
