@@ -26,7 +26,7 @@ func TestTopicNamesOnAFileSystemThatIgnoresCase(t *testing.T) {
 		h.Disk = vfstest.NewMemIgnoringCase()
 		h.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		defer simulator.Stop(t, h.Start(t, oneLogDir))
-		c := h.Client(t, kgo.AllowAutoTopicCreation())
+		c := h.Client(t, kgo.AllowAutoTopicCreation(), kgo.RecordRetries(3))
 		defer c.Close()
 		admin := kadm.NewClient(c)
 
@@ -39,7 +39,7 @@ func TestTopicNamesOnAFileSystemThatIgnoresCase(t *testing.T) {
 		for name, result := range created {
 			isRefused := errors.Is(result.Err, kerr.InvalidTopicException) && strings.Contains(result.ErrMessage, cause)
 			if name == "orders" && !isRefused || name != "orders" && result.Err != nil {
-				t.Errorf("%s: error %v, %q; want only orders to be refused", name, result.Err, result.ErrMessage)
+				t.Fatalf("%s: error %v, %q; want only orders to be refused", name, result.Err, result.ErrMessage)
 			}
 		}
 		if _, err := admin.CreateTopic(t.Context(), 1, 1, nil, "Orders"); !errors.Is(err, kerr.TopicAlreadyExists) {

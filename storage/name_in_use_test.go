@@ -94,6 +94,9 @@ func TestDirectoryWithAnotherIDIsNeitherUsedNorDeleted(t *testing.T) {
 	if id, _, err := commitlog.Identity(mem, "/a/orders-0"); err != nil || id != other {
 		t.Errorf("the directory has id %v, error %v; want %v", id, err, other)
 	}
+	if files, err := mem.ReadDir("/a/orders-0"); err != nil || len(files) != 1 {
+		t.Errorf("the directory has the files %v, error %v; want only the one that it had", files, err)
+	}
 }
 
 func TestMoveDoesNotTakeTheDirectoryOfAnotherTopic(t *testing.T) {
