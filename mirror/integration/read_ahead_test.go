@@ -244,7 +244,7 @@ func TestRangesKeepTheGapsOfCompaction(t *testing.T) {
 // The first offsets take few bytes, as in the compacted part of a log. So the first estimate leaves a hole as large as the backlog.
 func TestMirrorLeavesALargeHoleToTheSession(t *testing.T) {
 	withSmallRanges(t, func(t *testing.T, source, target *site, proxy *sourceProxy) {
-		const sparseBatches, offsetsPerBatch, denseBatches = 70, 500, 300
+		const sparseBatches, offsetsPerBatch, denseBatches = 150, 500, 300
 		keys := slices.Repeat([]string{string(make([]byte, smallBatch/offsetsPerBatch/2))}, offsetsPerBatch)
 		for range sparseBatches {
 			source.write(keys...)
@@ -253,15 +253,19 @@ func TestMirrorLeavesALargeHoleToTheSession(t *testing.T) {
 		for range sparseBatches {
 			source.write(keys...)
 		}
-		var rangeBytes atomic.Int64
-		proxy.changeRanges(func(resp *kmsg.FetchResponse, _ *kmsg.FetchResponseTopicPartition) {
-			rangeBytes.Add(int64(recordBytes(resp)))
+		var denseInRanges atomic.Int64
+		proxy.onBatches(isRange, func(b record.Batch) record.Batch {
+			if b.Count() == 1 {
+				denseInRanges.Add(1)
+			}
+			return b
 		})
 		proxy.distant(roundTrip, 4<<20)
 		target.beginToFollow(source)
 		target.expectWholeCopy(source)
-		if n := rangeBytes.Load(); n == 0 || n > smallRate {
-			t.Errorf("the ranges have brought %d bytes without a look at the rate limit", n)
+		const perFetch = smallRate / 8 / smallBatch
+		if n := denseInRanges.Load(); n == 0 || n > 5*perFetch { // the range that ends too early, and four fetches for the hole
+			t.Errorf("the ranges have brought %d batches without a look at the rate limit", n)
 		}
 	})
 }
