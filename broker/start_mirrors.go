@@ -45,7 +45,7 @@ func newMirrors(p *parts) *mirror.Manager {
 
 // upgradeMirrors keeps the meaning of the mirrors that an earlier release has stored.
 func (p *parts) upgradeMirrors(ctx context.Context) error {
-	return mirror.KeepEarlierRules(ctx, p.zk, p.store.Directories, p.levels.Logger(mirrorLogger))
+	return mirror.UpgradeRules(ctx, p.zk, p.store.Directories, p.levels.Logger(mirrorLogger))
 }
 
 // startMirrors starts the work for the mirrors that exist, and for later ones.

@@ -89,17 +89,21 @@ func (s *topicSync) prepareCreation(ctx context.Context, mirror string) (mirrorc
 	if m == nil { // the mirror was deleted
 		return noTopics, nil
 	}
-	if !s.producerIDsMoved {
-		err = s.moveProducerIDs(ctx)
+	if !s.isPrepared {
+		err = s.prepareCluster(ctx)
 	}
 	return m.Topics, err
 }
 
-// moveProducerIDs makes this cluster allocate producer ids from another range than the source. Copied batches keep the
-// source's producer ids, which must not collide with those of producers here.
-func (s *topicSync) moveProducerIDs(ctx context.Context) error {
+// prepareCluster makes this cluster allocate producer ids from another range than the source. Copied batches keep the
+// source's producer ids, which must not collide with those of producers here. It also records that a mirror has run under this
+// release, so that no broker with an old disk takes the mirrors for older ones (upgrade.go).
+func (s *topicSync) prepareCluster(ctx context.Context) error {
+	if err := s.cfg.ZooKeeper.Cluster.MarkNewMirrorRules(ctx); err != nil {
+		return err
+	}
 	err := producerid.MoveAway(ctx, s.cfg.ZooKeeper, s.cfg.BrokerID)
-	s.producerIDsMoved = err == nil
+	s.isPrepared = err == nil
 	return err
 }
 

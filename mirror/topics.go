@@ -19,11 +19,11 @@ import (
 
 // topicSync makes the topics of this cluster follow those of the source. It runs on the broker that is the controller.
 type topicSync struct {
-	cfg              *Config
-	client           *source.Client
-	logger           *slog.Logger
-	settled          settledTopics // the topics that had no problem last time; to save work, each round compares only a few of them
-	producerIDsMoved bool          // this cluster now allocates producer ids from another range than the source
+	cfg        *Config
+	client     *source.Client
+	logger     *slog.Logger
+	settled    settledTopics // the topics that had no problem last time; to save work, each round compares only a few of them
+	isPrepared bool          // prepareCluster has succeeded
 }
 
 // runRound compares the topics of both clusters, applies the differences, and fills in the report r. metadata
@@ -48,8 +48,8 @@ func (s *topicSync) runRound(
 	// Copied batches keep the source's producer ids. So before any batch is copied, this cluster must move on to a range of ids
 	// that cannot clash with them. s.create does that for new topics. This call covers existing topics that begin to follow.
 	anyTopicFollows := plan.Follows
-	if anyTopicFollows && !s.producerIDsMoved {
-		if err := s.moveProducerIDs(ctx); err != nil {
+	if anyTopicFollows && !s.isPrepared {
+		if err := s.prepareCluster(ctx); err != nil {
 			return false, err
 		}
 	}

@@ -14,26 +14,75 @@ import (
 )
 
 // mirror.version 3 gave retention.ms, retention.bytes and the patterns of a mirror a new meaning, but stores them as before. So the
-// first broker of an upgrade notes which mirrors are older. It must be sure: under the earlier rules, a mirror with its own
-// retention would lose all records that the source has deleted.
+// first broker of an upgrade notes which mirrors are older. A wrong note is dangerous: under the earlier rules, a mirror with its own
+// retention loses all records that the source has deleted.
+//
+// After a clean stop of all brokers, formats 10 to 13 leave no sign in ZooKeeper. A broker that has missed those releases then writes
+// wrong notes if it starts first. But the records in danger are on the disks of the other brokers. So each of these removes the notes
+// before it loads its logs.
 
 var errNothingToNote = errors.New("no mirror needs a note")
 
-// KeepEarlierRules gives all mirrors the note mirrorconfig.RulesNote, if the cluster has not had mirror.version 3 yet. Call it
+// UpgradeRules decides which mirrors have the note mirrorconfig.RulesNote, at the first start of this release on dirs. Call it
 // before the broker reads its dynamic settings and loads its logs. Loading the logs changes the history of dirs.
-func KeepEarlierRules(ctx context.Context, zk *zkmeta.Client, dirs storage.Directories, logger *slog.Logger) error {
+func UpgradeRules(ctx context.Context, zk *zkmeta.Client, dirs storage.Directories, logger *slog.Logger) error {
 	history, err := dirs.History()
 	if err != nil {
 		return err
 	}
-	if history == storage.SinceFormat10 {
+	switch history {
+	case storage.SinceFormat14:
+		return nil
+	case storage.Formats10To13:
+		return keepNewRules(ctx, zk, logger)
+	}
+	return keepEarlierRules(ctx, zk, history, logger)
+}
+
+// keepNewRules removes the note from all mirrors, and keeps other brokers from writing it again.
+func keepNewRules(ctx context.Context, zk *zkmeta.Client, logger *slog.Logger) error {
+	configs := zk.Configs.Offline() // this broker may be the first one that starts
+	entity := zkmeta.DefaultConfig(zkmeta.BrokerEntities)
+	stored, err := configs.Get(ctx, entity)
+	if err != nil {
+		return err
+	}
+	if len(mirrorconfig.Parse(stored)) == 0 {
 		return nil
 	}
+	if err := zk.Cluster.MarkNewMirrorRules(ctx); err != nil {
+		return err
+	}
+	// The update writes even without a change. So a broker that is about to write notes repeats its update, and then sees the mark.
+	var changed []string
+	err = configs.Update(ctx, entity, func(values map[string]string) error {
+		changed = nil
+		for name, m := range mirrorconfig.Parse(values) {
+			if m.EarlierRules {
+				delete(values, mirrorconfig.Note(name, mirrorconfig.RulesNote))
+				changed = append(changed, name)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("keep the rules of the mirrors: %w", err)
+	}
+	if len(changed) > 0 {
+		slices.Sort(changed)
+		logger.Warn("these mirrors lose the rules of an earlier release, because this broker has run without them; "+
+			"its copies may have records that the source has deleted", "mirrors", changed)
+	}
+	return configs.Notify(ctx, entity) // also without a change, because an earlier start may have ended before this step
+}
+
+// keepEarlierRules gives all mirrors the note, if the cluster has not had mirror.version 3 yet.
+func keepEarlierRules(ctx context.Context, zk *zkmeta.Client, history storage.History, logger *slog.Logger) error {
 	configs := zk.Configs.Offline() // this broker may be the first one that starts
 	entity := zkmeta.DefaultConfig(zkmeta.BrokerEntities)
 	var noted []string
 	// The check is part of the update, so that it is repeated if somebody creates a mirror meanwhile.
-	err = configs.Update(ctx, entity, func(values map[string]string) error {
+	err := configs.Update(ctx, entity, func(values map[string]string) error {
 		noted = nil
 		for name, m := range mirrorconfig.Parse(values) {
 			if !m.EarlierRules && m.ClusterID != "" {
@@ -59,6 +108,13 @@ func KeepEarlierRules(ctx context.Context, zk *zkmeta.Client, dirs storage.Direc
 
 // checkFirstOfUpgrade returns errNothingToNote unless the cluster has so far run with the earlier rules.
 func checkFirstOfUpgrade(ctx context.Context, zk *zkmeta.Client, history storage.History) error {
+	isMarked, err := zk.Cluster.HasNewMirrorRules(ctx)
+	if err != nil {
+		return err
+	}
+	if isMarked {
+		return errNothingToNote
+	}
 	brokers, _, err := zk.Brokers.List(ctx, nil)
 	if err != nil {
 		return err

@@ -23,6 +23,7 @@ const doubtsFileName = "gracchus-log-doubts.json"
 // savedDoubts is the content of that file.
 type savedDoubts struct {
 	Version int `json:"version"`
+	Format  int `json:"format"` // the stored format of the release that has written the file; see History
 	// Lock identifies the directory's lock file by boot id, device and inode (Config.FileID). If the next process finds the
 	// same id, the host has not rebooted, and the directory is not a copy. The directory then has everything that was
 	// written, synced or not.
@@ -89,7 +90,7 @@ func (f *doubtsFile) read(
 	}
 	sameLock := saved.Lock == f.ownLockID
 	// A process starts without doubts. If the file has none either, and names the same lock, it need not be written until a doubt arises.
-	f.contentIsKnown = sameLock && len(doubts) == 0
+	f.contentIsKnown = sameLock && len(doubts) == 0 && saved.Format == storedFormat
 	sameBoot = sameLock && f.ownLockID != "" // two unknown ids prove nothing
 	return doubts, sameBoot, nil
 }
@@ -109,7 +110,7 @@ func lockID(dir *directory, fileID func(string) (string, error)) string {
 // write replaces the file. The caller holds mu.
 func (f *doubtsFile) write(dir *directory, doubts map[protocol.TopicPartition]replicastatus.Doubt) error {
 	saved := savedDoubts{
-		Version: doubtsFileVersion, Lock: f.ownLockID,
+		Version: doubtsFileVersion, Format: storedFormat, Lock: f.ownLockID,
 		Rebooted: map[string][]int32{}, Short: map[string][]int32{}, Missing: map[string][]int32{},
 	}
 	byDoubt := saved.byDoubt()

@@ -1,6 +1,11 @@
 package storage
 
-import "fmt"
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
 
 // History says which releases have loaded the logs of a broker. It lasts until this broker loads them.
 type History int
@@ -9,27 +14,54 @@ type History int
 const (
 	NeverLoaded    History = iota // the directories are new
 	BeforeFormat10                // only Kafka, or releases without the file of doubts
-	SinceFormat10
+	Formats10To13                 // the file of doubts names no format
+	SinceFormat14
 )
+
+// storedFormat is the format that this release names in the file of doubts. See docs/design/stored-formats.md.
+const storedFormat = 14
 
 // History returns the latest history of any online directory.
 func (ds Directories) History() (History, error) {
-	history := NeverLoaded
+	latest := NeverLoaded
 	for d := range ds.online() {
-		entries, err := d.fs.ReadDir(d.path)
+		history, err := d.history()
 		if err != nil {
-			return NeverLoaded, fmt.Errorf("list %s: %w", d.path, err)
+			return NeverLoaded, err
 		}
-		for _, entry := range entries {
-			if entry.Name() == doubtsFileName {
-				return SinceFormat10, nil
-			}
-			_, _, nameErr := parseDirName(entry.Name())
-			isLog := entry.IsDir() && nameErr == nil
-			if isLog || entry.Name() == recoveryPointFile {
-				history = BeforeFormat10
-			}
+		latest = max(latest, history)
+	}
+	return latest, nil
+}
+
+func (d *directory) history() (History, error) {
+	entries, err := d.fs.ReadDir(d.path)
+	if err != nil {
+		return NeverLoaded, fmt.Errorf("list %s: %w", d.path, err)
+	}
+	history := NeverLoaded
+	for _, entry := range entries {
+		if entry.Name() == doubtsFileName {
+			return d.historyOfDoubts(), nil
+		}
+		_, _, nameErr := parseDirName(entry.Name())
+		isLog := entry.IsDir() && nameErr == nil
+		if isLog || entry.Name() == recoveryPointFile {
+			history = BeforeFormat10
 		}
 	}
 	return history, nil
+}
+
+// historyOfDoubts takes a file that it cannot read for one of this release, which needs no upgrade. The load of the logs reports it.
+func (d *directory) historyOfDoubts() History {
+	data, err := vfs.ReadFile(d.fs, d.join(doubtsFileName), maxCheckpointBytes)
+	if err != nil {
+		return SinceFormat14
+	}
+	var saved savedDoubts
+	if err := json.Unmarshal(data, &saved); err != nil || saved.Format > 0 {
+		return SinceFormat14
+	}
+	return Formats10To13
 }

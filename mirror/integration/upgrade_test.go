@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"bytes"
 	"maps"
 	"slices"
 	"testing"
@@ -14,13 +15,41 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// upgrade restarts the site with a log directory as a release before format 10 leaves it.
-func (s *site) upgrade() {
+const doubtsFile = "/a/gracchus-log-doubts.json"
+
+// unmarkRules leaves ZooKeeper as a release before format 14 does.
+func (s *site) unmarkRules() {
+	s.Helper()
+	_, err := s.broker.Parts().ZK.Session().Do1(s.Context(), 0, session.Delete(zkmeta.MirrorRulesPath, session.AnyVersion))
+	s.must(err)
+}
+
+// stopAsFormat9 stops the site, and leaves its log directory as that format does.
+func (s *site) stopAsFormat9() {
+	s.Helper()
 	s.stop()
-	s.must(s.host.Disk.Remove("/a/gracchus-log-doubts.json"))
+	s.must(s.host.Disk.Remove(doubtsFile))
+}
+
+// stopAsFormat12 stops the site, and leaves its log directory as that format does.
+func (s *site) stopAsFormat12() {
+	s.Helper()
+	s.stop()
+	data, err := vfs.ReadFile(s.host.Disk, doubtsFile, 1<<20)
+	s.must(err)
+	s.must(vfs.WriteFileAtomic(s.host.Disk, doubtsFile, bytes.Replace(data, []byte(`"format":14,`), nil, 1)))
+}
+
+// upgrade restarts the site as if it had run a release with format 9.
+func (s *site) upgrade() {
+	s.unmarkRules()
+	s.stopAsFormat9()
 	s.start()
 	rounds()
 }
@@ -93,9 +122,14 @@ func TestMirrorKeepsItsOwnRetentionInDoubt(t *testing.T) {
 			s.host.Disk = vfstest.NewMem()
 			s.start()
 		},
+		"old disk": func(s *site) {
+			s.stopAsFormat9()
+			s.start()
+		},
 		"crash with mirror.version 3": func(s *site) {
+			s.unmarkRules()
 			h := s.host.AfterKill(s.T)
-			s.must(h.Disk.Remove("/a/gracchus-log-doubts.json"))
+			s.must(h.Disk.Remove(doubtsFile))
 			s.continueOn(h)
 		},
 	} {
@@ -121,6 +155,40 @@ func TestLateBrokerLeavesTheRulesOfMirrors(t *testing.T) {
 		if !members[1].mirror().OwnRetention() {
 			t.Error("the mirror has lost its own retention")
 		}
+	})
+}
+
+// Broker 2 has missed the release with format 12, and all brokers have stopped cleanly.
+func TestBrokerThatHasMissedAReleaseCostsNoRecords(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		source, members := newClusterSites(t, nil)
+		current, outdated := members[1], members[2]
+		_, err := current.admin.CreateTopic(t.Context(), 1, 2, nil, "local") // gives both brokers a log
+		current.must(err)
+		rounds()
+		outdated.stopAsFormat9()
+		simulator.CreateTopic(t, source.client, "t", 1, nil)
+		source.write("a")
+		source.write("b")
+		current.follow(source, "config.retention.ms", "-1", "replication.factor", "1")
+		source.must(source.trim(1))
+		current.unmarkRules()
+		current.stopAsFormat12()
+
+		outdated.start()
+		if !outdated.broker.Parts().Topics.Mirrors()["old"].EarlierRules {
+			t.Fatal("the broker has written no note, so the test shows nothing")
+		}
+		current.start()
+		rounds()
+		current.expect(mirrorstatus.Following, 0, 2)
+
+		// Only the first start of this release removes a note.
+		current.must(current.setNote(mirrorconfig.RulesNote, mirrorconfig.EarlierRules))
+		current.continueOn(current.host)
+		rounds()
+		current.expect(mirrorstatus.Following, 1, 2)
 	})
 }
 
