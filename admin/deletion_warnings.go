@@ -39,7 +39,8 @@ func WarningContext(ctx context.Context) (context.Context, context.CancelFunc) {
 }
 
 // CheckDeletion returns an error if topics must not be deleted. The warnings say which queues, relay topics and streams
-// groups need the topics, and for which brokers the deletion will wait. They name only what the user is allowed to see. q has all topics of the cluster.
+// groups need the topics, and for which brokers the deletion will wait. They name only what the user is allowed to see.
+// q has all topics of the cluster.
 func CheckDeletion(ctx context.Context, q TopicQuery, topics []string) (warnings []string, err error) {
 	if err := protectTierMetadata(ctx, q, topics); err != nil {
 		return nil, err

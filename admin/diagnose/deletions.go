@@ -31,8 +31,8 @@ func Deletions(deletions []replicastatus.Deletion) []Problem {
 func (c deletionCause) describe(topics int) Problem {
 	p := Problem{Level: Warning, Check: CheckWaitingDeletions}
 	why := "runs, but has not deleted its replicas"
-	p.Do = fmt.Sprintf("Repair the disk that its log names, and restart it; or stop it for good, and run gracchus cluster decommission %d --execute.",
-		c.broker)
+	p.Do = fmt.Sprintf("Repair the disk that its log names, and restart it; "+
+		"or stop it for good, and run gracchus cluster decommission %d --execute.", c.broker)
 	if c.isDown {
 		why = "does not run"
 		p.Do = fmt.Sprintf("Start broker %d, or run gracchus cluster decommission %[1]d --execute if it is lost.", c.broker)

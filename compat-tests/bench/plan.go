@@ -93,8 +93,8 @@ func scales() map[string]scale {
 			manyBrokers: 60, rackedSession: 18 * time.Second, simulated: []int{60, 200},
 			large: largeSizes{
 				light: lightSize{10_000, 40}, replicated: 5000, groups: 5000, acls: 5000, backedUp: 3500, fewer: 5, varied: true,
-				deletions: 5000,
-				limit:     time.Minute, idle: 10 * time.Second, groupsIdle: 10 * time.Second, warmUp: 30 * time.Second, zooKeeperOptions: []string{"-Xmx1g"},
+				limit: time.Minute, idle: 10 * time.Second, groupsIdle: 10 * time.Second, warmUp: 30 * time.Second,
+				zooKeeperOptions: []string{"-Xmx1g"}, deletions: 5000,
 			},
 		},
 		"full": {
@@ -111,9 +111,8 @@ func scales() map[string]scale {
 			manyBrokers: 60, rackedSession: 18 * time.Second, simulated: []int{60, 200},
 			large: largeSizes{
 				light: lightSize{200_000, 200}, replicated: 100_000, groups: 50_000, acls: 50_000, backedUp: 35_000, fewer: 1, varied: true,
-				deletions: 5000,
-				limit:     3 * time.Minute, idle: 10 * time.Second, warmUp: 80 * time.Second, zooKeeperOptions: fastZooKeeper,
-				groupsRest: sessionTimeout, groupsIdle: 2 * time.Minute,
+				limit: 3 * time.Minute, idle: 10 * time.Second, warmUp: 80 * time.Second, zooKeeperOptions: fastZooKeeper,
+				groupsRest: sessionTimeout, groupsIdle: 2 * time.Minute, deletions: 5000,
 			},
 		},
 		"tiny": {
