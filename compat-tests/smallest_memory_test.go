@@ -234,6 +234,7 @@ func (l *memoryLoad) workOnQueue() {
 	accepted := make([]atomic.Bool, queueJobs)
 	var count atomic.Int64
 	working, finish := context.WithCancel(l.ctx)
+	l.t.Cleanup(finish)
 	for range queueWorkers {
 		l.start(func(client *kgo.Client) error {
 			defer finish()
