@@ -11,7 +11,7 @@ import (
 
 // MarkUsageErrors makes the errors of cobra's own checks exit with [exit.Usage], for a command and its subcommands.
 func MarkUsageErrors(cmd *cobra.Command) {
-	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return exit.Usagef("%w", err) })
+	cmd.SetFlagErrorFunc(flagError)
 	if check := cmd.Args; check != nil {
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
 			err := check(cmd, args)
@@ -24,6 +24,15 @@ func MarkUsageErrors(cmd *cobra.Command) {
 	for _, below := range cmd.Commands() {
 		MarkUsageErrors(below)
 	}
+}
+
+// flagError returns the usage error for a wrong flag. After a mistyped subcommand, its flags are unknown too, so the error names the
+// subcommand instead.
+func flagError(cmd *cobra.Command, err error) error {
+	if words := cmd.Flags().Args(); cmd.HasSubCommands() && len(words) > 0 {
+		return NeedsCommand(cmd, words)
+	}
+	return exit.Usagef("%w", err)
 }
 
 // MarkUnknownCommand gives [exit.Usage] to cobra's error for an unknown top-level command, and joins its suggestions into
