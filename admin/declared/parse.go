@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/admin/queues"
 	"github.com/gracchus-mq/gracchus/admin/relays"
 	"github.com/gracchus-mq/gracchus/config"
@@ -191,7 +192,7 @@ func (r *reader) config(n *yaml.Node, check func(name, value string) error) map[
 			continue
 		}
 		if err := check(name, value); err != nil {
-			r.fail(e.key, "%w", err)
+			r.fail(e.key, "%w", &explain.Error{Text: explain.WithNumberRange(err.Error()), Err: err})
 		} else {
 			values[name] = value
 		}

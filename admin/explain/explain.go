@@ -77,7 +77,7 @@ func For(err error, message, format string, args ...any) error {
 	case usual:
 		sentence = fmt.Sprintf(sentence, resource)
 	case message != "":
-		sentence = resource + ": " + withNumberRange(message)
+		sentence = resource + ": " + WithNumberRange(message)
 	default:
 		sentence = fmt.Sprintf("%s: %s (%s)", resource, strings.TrimSuffix(known.Description, "."), known.Message)
 	}

@@ -15,9 +15,9 @@ var outOfRange = lazyregexp.New(`Invalid value (-?\d+) for configuration (\S+): 
 // largestOf has the largest value of each of Kafka's types.
 var largestOf = map[string]int64{"SHORT": math.MaxInt16, "INT": math.MaxInt32, "LONG": math.MaxInt64}
 
-// withNumberRange replaces a message about a number that is out of range by one that names the limit. It returns other messages
+// WithNumberRange replaces a message about a number that is out of range by one that names the limit. It returns other messages
 // unchanged.
-func withNumberRange(message string) string {
+func WithNumberRange(message string) string {
 	match := outOfRange().FindStringSubmatch(message)
 	if match == nil {
 		return message
