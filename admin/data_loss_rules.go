@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
 // lossRule says when a change of one setting can delete records.
@@ -75,6 +76,23 @@ var lossRules = []lossRule{
 	{group: groupconfig.MessageTTL, loses: ttlShrinks, effect: "gives up older jobs"},
 	{group: groupconfig.DeadLetterTopic, loses: isCleared, effect: "drops failed jobs without dead letters"},
 	{group: groupconfig.CopyRecord, loses: mayGain("false"), effect: "leaves the content of jobs out of their dead letters"},
+}
+
+// mirrorNoteRules returns a rule for each note in the change that says which retention a mirror obeys. The name of such a note
+// contains that of its mirror, so lossRules cannot list it.
+func (c ConfigChange) mirrorNoteRules() (rules []lossRule) {
+	differs := func(before, after string) bool { return before != after || after == unknownValue }
+	for _, p := range c.Set {
+		if mirrorconfig.IsRulesNote(p.Name) {
+			rules = append(rules, lossRule{broker: p.Name, loses: differs, effect: "deletes the copies of records that the source has deleted"})
+		}
+	}
+	for _, name := range c.Remove {
+		if mirrorconfig.IsRulesNote(name) {
+			rules = append(rules, lossRule{broker: name, loses: differs, effect: "deletes the copies beyond the mirror's own retention"})
+		}
+	}
+	return rules
 }
 
 // limitShrinks is the test for a limit where a negative number means unlimited.

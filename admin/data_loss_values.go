@@ -16,7 +16,7 @@ func (c ConfigChange) lossesWith(present ConfigValues) map[string]string {
 	values := changedValues{ConfigChange: c, present: present}
 	kind := c.Resource.Type
 	losses := map[string]string{}
-	for _, rule := range lossRules {
+	for _, rule := range slices.Concat(lossRules, c.mirrorNoteRules()) {
 		name := rule.nameFor(kind) // the setting's name; "" if this kind of resource does not have it
 		if name == "" || !values.changes(name) {
 			continue

@@ -17,7 +17,7 @@ func (m *Mirror) RulesRemark() string {
 		return ""
 	}
 	return "Mirror " + m.Name + " keeps the rules of an earlier release: " + mirrorconfig.EarlierRulesText + ". " +
-		"To end that, run gracchus config alter broker --default --delete-config " + mirrorconfig.Note(m.Name, mirrorconfig.RulesNote)
+		"Without the setting " + mirrorconfig.Note(m.Name, mirrorconfig.RulesNote) + ", such a retention would delete copies at once"
 }
 
 // Expired returns the partitions in which the mirror's own retention has deleted records that the source still has. Obstacles is

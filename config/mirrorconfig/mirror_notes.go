@@ -35,6 +35,12 @@ func Note(mirror, key string) string { return notePrefix + mirror + "." + key }
 // IsNote reports whether a broker's setting is a note about a mirror.
 func IsNote(name string) bool { return strings.HasPrefix(name, notePrefix) }
 
+// IsRulesNote reports whether a broker's setting is the RulesNote of a mirror.
+func IsRulesNote(name string) bool {
+	_, key := SplitNote(name)
+	return IsNote(name) && key == RulesNote
+}
+
 // SplitNote returns the two parts of a note's name.
 func SplitNote(name string) (mirror, key string) {
 	mirror, key, _ = strings.Cut(strings.TrimPrefix(name, notePrefix), ".")
