@@ -49,27 +49,36 @@ func CheckDeletion(ctx context.Context, q TopicQuery, topics []string) (warnings
 		streamsDeletionWarnings(ctx, q.Client, topics), downBrokerWarnings(q.Metadata, topics)), nil
 }
 
-// downBrokerWarnings warns of brokers that are down, and have replicas of the deleted topics.
-func downBrokerWarnings(metadata *kmsg.MetadataResponse, deleted []string) (warnings []string) {
+// downBrokerWarnings returns one warning for all deleted topics that have replicas on brokers that are down.
+func downBrokerWarnings(metadata *kmsg.MetadataResponse, deleted []string) []string {
 	running := BrokerIDs(metadata)
+	var topics []string
+	var down []int32
 	for _, t := range metadata.Topics {
 		name := text.OrEmpty(t.Topic)
 		if !slices.Contains(deleted, name) {
 			continue
 		}
-		var down []int32
+		var missing []int32
 		for _, p := range t.Partitions {
-			down = append(down, lists.Without(p.Replicas, running)...)
+			missing = append(missing, lists.Without(p.Replicas, running)...)
 		}
-		if len(down) == 0 {
-			continue
+		if len(missing) > 0 {
+			topics = append(topics, name)
+			down = append(down, missing...)
 		}
-		slices.Sort(down)
-		// The name only may stay taken, because the cluster can be any Kafka.
-		warnings = append(warnings, fmt.Sprintf("topic %s has replicas on a broker that is down, so its name may stay taken: "+
-			"start %s, or run gracchus cluster decommission for a broker that is lost", name, diagnose.BrokerNames(slices.Compact(down))))
 	}
-	return warnings
+	if len(topics) == 0 {
+		return nil
+	}
+	slices.Sort(topics)
+	slices.Sort(down)
+	const most = 5
+	// The name only may stay taken, because the cluster can be any Kafka.
+	format := text.Plural(len(topics), "topic %s has replicas on a broker that is down, so its name may stay taken",
+		"topics %s have replicas on a broker that is down, so their names may stay taken")
+	return []string{fmt.Sprintf(format+": start %s; for a broker that is lost, see gracchus doctor",
+		text.ListFirst(topics, len(topics), most), diagnose.BrokerNames(slices.Compact(down)))}
 }
 
 // protectTierMetadata refuses the deletion of __remote_log_metadata while tiered topics need it.

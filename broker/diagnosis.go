@@ -40,6 +40,9 @@ func (p *parts) diagnosis() diagnose.Local {
 	l.Failover = reporter.FailoverOf(p.failover.Status())              // broken links to other brokers
 	l.Logins = p.logins.Failures()                                     // the other brokers at which this one cannot authenticate
 	l.Store = reporter.StoreOf(p.settings.Broker().Remote)             // the remote store of tiered storage
+	for _, log := range p.replicas.Roles.RefusedLogs() {
+		l.RefusedLogs = append(l.RefusedLogs, diagnose.RefusedLog(log))
+	}
 	endpoints := p.certificates.All()
 	for _, name := range slices.Sorted(maps.Keys(endpoints)) {
 		for _, c := range endpoints[name].Server().Certificates {

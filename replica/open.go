@@ -93,15 +93,10 @@ func (o *logOpener) refreshConfigs(configs map[string]topicConfig) {
 
 // checkTopicID compares the topic's id with that of the log, if there is a log.
 func (o *logOpener) checkTopicID(c *RoleChange) error {
-	if c.TopicID.IsZero() {
-		return nil
-	}
 	log, ok := o.store.Log(c.Partition)
-	if !ok {
+	if !ok || !hasOtherID(log, c.TopicID) {
 		return nil
 	}
-	if logID := log.Metadata.TopicID(); !logID.IsZero() && logID != c.TopicID {
-		return fmt.Errorf("%v has topic id %v in %s and not %v: %w", c.Partition, logID, log.Dir(), c.TopicID, kerr.InconsistentTopicID)
-	}
-	return nil
+	return fmt.Errorf("%v has topic id %v in %s and not %v: %w",
+		c.Partition, log.Metadata.TopicID(), log.Dir(), c.TopicID, kerr.InconsistentTopicID)
 }

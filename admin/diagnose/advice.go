@@ -1,6 +1,9 @@
 package diagnose
 
-import "strconv"
+import (
+	"fmt"
+	"strconv"
+)
 
 // advice classifies the text in Problem.Do, so that it can be replaced when another problem shows that it is wrong. For
 // example, "start broker 3" is wrong if broker 3 runs, but the other brokers cannot reach it.
@@ -23,6 +26,12 @@ const (
 
 // startsBroker reports whether the advice assumes that the broker's process has ended.
 func (a advice) startsBroker() bool { return a.step == startBroker || a.step == startOrMove }
+
+// adviceIfLost names the ways to go on without a broker. A decommission is refused if too few brokers would remain.
+func adviceIfLost(broker int32) string {
+	return fmt.Sprintf("If it is lost, start a broker with its id and empty log directories; "+
+		"or run gracchus cluster decommission %d --execute if the other brokers are enough for all replicas.", broker)
+}
 
 // replaceAdvice sets Problem.Do to a text that fits the problem's true cause. It clears the classification, so that no later
 // correction replaces the text again.

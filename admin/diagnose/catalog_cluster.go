@@ -74,7 +74,13 @@ var (
 	CheckWaitingDeletions = partitionChecks.add("waiting-deletions", onlyWarning,
 		"The [deletion of a topic](clusters.md#deletions-that-wait) waits for a broker that is down, has failed to delete a replica, "+
 			"or takes more than a minute. The topic's name stays taken.",
-		"Start the broker or repair its disk. Run `gracchus cluster decommission` for a broker that is lost.")
+		"Start the broker or repair its disk. For a broker that is lost, start one with its id and empty log directories. "+
+			"Or run `gracchus cluster decommission`, if the other brokers are enough for all replicas.")
+	CheckRefusedReplicas = partitionChecks.add("refused-replicas", onlyWarning,
+		"A broker refuses replicas, because their directories have another topic's id. Usually a topic of the same name was "+
+			"[deleted without this broker](clusters.md#deletions-that-wait). These replicas copy nothing, and moves to them do not end.",
+		"Stop the broker, move the directories out of its log directories, and start it. "+
+			"The message says if a directory must be renamed instead.")
 	CheckLeftThrottle = partitionChecks.add("left-throttle", onlyWarning,
 		"No partition is moving, but the throttle of a move is left, also one of Kafka's tool. "+
 			"A throttle for all replicas of a topic does not count.",

@@ -32,10 +32,10 @@ func (c deletionCause) describe(topics int) Problem {
 	p := Problem{Level: Warning, Check: CheckWaitingDeletions}
 	why := "runs, but has not deleted its replicas"
 	p.Do = fmt.Sprintf("Repair the disk that its log names, and restart it; "+
-		"or stop it for good, and run gracchus cluster decommission %d --execute.", c.broker)
+		"or stop it for good, and run gracchus cluster decommission %d --execute if the other brokers are enough for all replicas.", c.broker)
 	if c.isDown {
 		why = "does not run"
-		p.Do = fmt.Sprintf("Start broker %d, or run gracchus cluster decommission %[1]d --execute if it is lost.", c.broker)
+		p.Do = fmt.Sprintf("Start broker %d. %s", c.broker, adviceIfLost(c.broker))
 		p.advice = advice{step: startOrMove, broker: c.broker}
 	}
 	p.What = fmt.Sprintf("The deletion of %s waits for broker %d, which %s, so %s taken.",

@@ -86,7 +86,11 @@ func (f *Failover) CorrectAdvice(problems []Problem) {
 	for _, e := range f.Evictions {
 		for i, p := range problems {
 			if !e.Over && p.advice.startsBroker() && p.advice.broker == e.Broker {
-				problems[i].replaceAdvice(e.whatToDo())
+				do := e.whatToDo()
+				if p.advice.step == startOrMove { // a broker that is lost is evicted too, until its session ends
+					do += " " + adviceIfLost(e.Broker)
+				}
+				problems[i].replaceAdvice(do)
 			}
 		}
 	}

@@ -10,8 +10,9 @@ type Local struct {
 	Broker       int32
 	Disks        []Disk
 	SetAside     []SetAside // files with committed records that a truncation has removed from a replica
-	ZooKeeper    ZooKeeper  // the broker's connection to ZooKeeper
-	Failover     Failover   // failed links between brokers, and the brokers that were evicted because of them
+	RefusedLogs  []RefusedLog
+	ZooKeeper    ZooKeeper // the broker's connection to ZooKeeper
+	Failover     Failover  // failed links between brokers, and the brokers that were evicted because of them
 	Logins       FailedLogins
 	Certificates []Certificate
 	Secrets      []RefusedSecret // changed Kubernetes Secrets that the broker's pod has not applied
@@ -28,6 +29,7 @@ func (l *Local) Problems(now time.Time) []Problem {
 	problems := ZooKeepers([]ZooKeeper{l.ZooKeeper})
 	problems = append(problems, Disks(l.Disks)...)
 	problems = append(problems, setAsideRecords(l.Broker, l.SetAside)...)
+	problems = append(problems, refusedReplicas(l.Broker, l.RefusedLogs)...)
 	problems = append(problems, Certificates(now, l.Certificates)...)
 	for _, s := range l.Secrets {
 		problems = append(problems, s.problem())

@@ -73,7 +73,7 @@ func For(err error, message, format string, args ...any) error {
 		sentence = resource + ": " + message + "; relay topics need a current release of Gracchus on every broker"
 	case cause == ErrBeingDeleted:
 		sentence = resource + " is being deleted; its name is free when all its brokers have removed it, also those that are down now; " +
-			"gracchus doctor names them"
+			"gracchus doctor may name them"
 	case usual:
 		sentence = fmt.Sprintf(sentence, resource)
 	case message != "":

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 )
@@ -61,10 +62,7 @@ func (r *refusalLog) logErrors(request string, partition func(i int) protocol.To
 		}
 		args := []any{"request", request, "partition", tp.String(), "err", err}
 		if errors.Is(err, kerr.InconsistentTopicID) && !errors.Is(err, replica.ErrOtherTopic) { // that error has its own advice
-			const advice = "The directory is that of an earlier topic of this name, as after a loss of ZooKeeper's data. " +
-				"Stop the broker. To keep the records, delete partition.metadata in the directory. " +
-				"To begin without them, move the directory away. Then start the broker."
-			args = append(args, "what to do", advice)
+			args = append(args, "what to do", "The directory is that of an earlier topic of this name. "+diagnose.EarlierTopicAdvice)
 		}
 		r.log.Error("this broker cannot lead, follow or stop a partition as the controller has requested", args...)
 	}

@@ -40,7 +40,8 @@ func TestOtherTopicInDirectory(t *testing.T) {
 	if len(said) != maxRefusalLines+1 || !strings.Contains(said[maxRefusalLines], "number=5") {
 		t.Fatalf("%d lines: %q; want %d, the last one with number=5", len(said), said, maxRefusalLines+1)
 	}
-	for _, word := range []string{"partition=t-0", topicID("t").String(), topicID("other").String(), "/data/t-0", "partition.metadata"} {
+	for _, word := range []string{"partition=t-0", topicID("t").String(), topicID("other").String(), "/data/t-0", "partition.metadata",
+		"deleted without this broker"} {
 		if !strings.Contains(said[0], word) {
 			t.Errorf("the log line is %q, want it to contain %q", said[0], word)
 		}

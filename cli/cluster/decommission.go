@@ -14,7 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/moves"
-	"github.com/gracchus-mq/gracchus/cli/moves/plan"
 )
 
 func decommissionCommand(c *connect.Flags) *cobra.Command {
@@ -44,7 +43,7 @@ of topics no longer wait for the broker afterwards.
 			ids = append(ids, int32(id))
 		}
 		deletions := &leavingDeletions{brokers: ids, notes: cmd.ErrOrStderr()}
-		// flags.run calls the job's prepare and plan, starts the moves, and then calls detach or check.
+		// flags.run calls the job's prepare, plan and announce, starts the moves, and then calls detach or check.
 		return flags.run(cmd, c, moveJob{
 			prepare: func(ctx context.Context, cl moves.Cluster, s *moves.State) error {
 				if err := checkNoZooKeeper(ctx, cmd, cl, s, ids); err != nil {
@@ -57,8 +56,9 @@ of topics no longer wait for the broker afterwards.
 				}
 				return deletions.read(ctx, cl, s)
 			},
-			plan:   func(cl plan.Cluster) (plan.Plan, error) { return plan.Decommission(cl, deletions.brokersToPlan(cl)) },
-			detach: deletions.release,
+			plan:     deletions.plan,
+			announce: deletions.announce,
+			detach:   deletions.release,
 			check: func(ctx context.Context, cl moves.Cluster) error {
 				if err := deletions.release(ctx, cl); err != nil {
 					return err

@@ -11,6 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/moves"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
 	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
@@ -21,10 +22,14 @@ type leavingDeletions struct {
 	brokers []int32
 	notes   io.Writer
 	atStart []replicastatus.Deletion // all deletions of the cluster when the plan was made
+	running []int32                  // the brokers that ran then
 }
 
-// read asks for the deletions, and says what the decommission means for them.
+// read asks for the deletions.
 func (l *leavingDeletions) read(ctx context.Context, cl moves.Cluster, s *moves.State) (err error) {
+	for _, b := range s.Brokers {
+		l.running = append(l.running, b.ID)
+	}
 	l.atStart, err = cl.Deletions(ctx)
 	if errors.Is(err, admin.ErrNoReports) {
 		output.Warn(l.notes, "the controller does not report the topics that are being deleted, because it is one of Kafka or of an "+
@@ -34,6 +39,26 @@ func (l *leavingDeletions) read(ctx context.Context, cl moves.Cluster, s *moves.
 	if err != nil {
 		return fmt.Errorf("cannot tell whether deletions of topics wait for brokers: %w", err)
 	}
+	return nil
+}
+
+// plan plans the decommission. Without a plan, no broker is released, so the error names another way to end the deletions.
+func (l *leavingDeletions) plan(c plan.Cluster) (plan.Plan, error) {
+	p, err := plan.Decommission(c, l.brokersToPlan(c))
+	if err == nil {
+		return p, nil
+	}
+	for _, id := range lists.Without(l.brokers, l.running) {
+		if topics := l.topicsOn(id); len(topics) > 0 {
+			err = fmt.Errorf("%w; the deletion of %s still waits for broker %d: it also ends when that broker runs again, "+
+				"so if it is lost, start a broker with its id and empty log directories", err, text.Count(len(topics), "topic"), id)
+		}
+	}
+	return p, err
+}
+
+// announce says what the decommission means for the deletions.
+func (l *leavingDeletions) announce() {
 	for _, id := range l.brokers {
 		topics := l.topicsOn(id)
 		if len(topics) == 0 {
@@ -42,11 +67,10 @@ func (l *leavingDeletions) read(ctx context.Context, cl moves.Cluster, s *moves.
 		const most = 5
 		fmt.Fprintf(l.notes, "The deletion of %s needs broker %d: %s. With --execute, it goes on without this broker.\n",
 			text.Count(len(topics), "topic"), id, text.ListFirst(topics, len(topics), most))
-		if s.Broker(id) == nil {
+		if !slices.Contains(l.running, id) {
 			fmt.Fprintf(l.notes, "Empty the log directories of broker %d before you start it again.\n", id)
 		}
 	}
-	return nil
 }
 
 func (l *leavingDeletions) topicsOn(broker int32) (topics []string) {

@@ -87,10 +87,11 @@ func withMoves(cmd *cobra.Command, c *connect.Flags, action func(ctx context.Con
 
 // moveJob has the steps in which the commands that move replicas differ. Only plan is required.
 type moveJob struct {
-	prepare func(context.Context, moves.Cluster, *moves.State) error // checks or completes the state before the planning
-	plan    func(plan.Cluster) (plan.Plan, error)
-	detach  func(context.Context, moves.Cluster) error // runs if the command ends before the moves do, with --no-wait
-	check   func(context.Context, moves.Cluster) error // runs after the moves
+	prepare  func(context.Context, moves.Cluster, *moves.State) error // checks or completes the state before the planning
+	plan     func(plan.Cluster) (plan.Plan, error)
+	announce func()                                     // says what else the command does; runs only if there is a plan
+	detach   func(context.Context, moves.Cluster) error // runs if the command ends before the moves do, with --no-wait
+	check    func(context.Context, moves.Cluster) error // runs after the moves
 
 	remindsOfInternalTopics bool // the command is a step of growing a cluster, but does not make the internal topics safer
 }
@@ -114,6 +115,9 @@ func (f *PlanFlags) run(cmd *cobra.Command, c *connect.Flags, job moveJob) error
 		p, err := f.makePlan(ctx, cmd, cl, job)
 		if err != nil {
 			return err
+		}
+		if job.announce != nil {
+			job.announce()
 		}
 		result := ExecutedPlan{Plan: p, Throttle: rate, ThrottledBrokers: []int32{}}
 		if !cmdline.WantsJSON(cmd) {
