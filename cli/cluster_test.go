@@ -98,7 +98,8 @@ func TestMovesAndTheirRefusals(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = cl.Start(t.Context(), []plan.Move{{ID: state.Partitions[0].ID, From: state.Partitions[0].Replicas, To: []int32{1, 9}}}, 1e6)
+		toUnknownBroker := plan.Move{ID: state.Partitions[0].ID, From: state.Partitions[0].Replicas, To: []int32{1, 9}}
+		_, err = cl.Start(t.Context(), plan.Plan{Moves: []plan.Move{toUnknownBroker}}, 1e6)
 		if left, _ := cl.Throttled(t.Context()); err == nil || !strings.Contains(err.Error(), "not alive") || len(left) > 0 {
 			t.Errorf("a move to broker 9: %v, and the brokers %v are throttled", err, left)
 		}
@@ -152,8 +153,8 @@ func slowMoves(t *testing.T) (*simulator.Cluster, moves.Cluster) {
 	return c, moves.Cluster{Client: client, Timeout: time.Minute}
 }
 
-func ballastMove(from, to int32) []plan.Move {
-	return []plan.Move{{ID: plan.ID{Topic: "ballast"}, From: []int32{from}, To: []int32{to}}}
+func ballastMove(from, to int32) plan.Plan {
+	return plan.Plan{Moves: []plan.Move{{ID: plan.ID{Topic: "ballast"}, From: []int32{from}, To: []int32{to}}}}
 }
 
 func TestOnlyOneOfTwoPlansBegins(t *testing.T) {
@@ -162,7 +163,7 @@ func TestOnlyOneOfTwoPlansBegins(t *testing.T) {
 		var starting sync.WaitGroup
 		var errs [2]error
 		for i := range int32(2) {
-			starting.Go(func() { errs[i] = cl.Start(t.Context(), ballastMove(1, 2+i), 1000) })
+			starting.Go(func() { _, errs[i] = cl.Start(t.Context(), ballastMove(1, 2+i), 1000) })
 		}
 		starting.Wait()
 		winner := slices.Index(errs[:], nil)
@@ -177,7 +178,7 @@ func TestOnlyOneOfTwoPlansBegins(t *testing.T) {
 			t.Errorf("the plan for broker %d has won, but: %+v", 2+winner, got)
 		}
 		decode[cluster.EndedMoves](t, "cluster", "resume", "--throttle", "100MB", "--json")
-		if err := cl.Start(t.Context(), ballastMove(1, int32(3-winner)), 1000); err == nil || !strings.Contains(err.Error(), "since the plan was made") {
+		if _, err := cl.Start(t.Context(), ballastMove(1, int32(3-winner)), 1000); err == nil || !strings.Contains(err.Error(), "since the plan was made") {
 			t.Errorf("a plan from before the move: %v", err)
 		}
 
@@ -207,7 +208,7 @@ func TestOnlyOneOfTwoPlansBegins(t *testing.T) {
 func TestTargetThatDiesDuringAMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, cl := slowMoves(t)
-		if err := cl.Start(t.Context(), ballastMove(1, 3), 1000); err != nil {
+		if _, err := cl.Start(t.Context(), ballastMove(1, 3), 1000); err != nil {
 			t.Fatal(err)
 		}
 		c.StopBroker(3)

@@ -156,7 +156,7 @@ func TestDoctorFindsLeftThrottles(t *testing.T) {
 				t.Errorf("%s: %+v", when, got)
 			}
 		}
-		if err := cl.Start(t.Context(), ballastMove(1, 2), 1000); err != nil {
+		if _, err := cl.Start(t.Context(), ballastMove(1, 2), 1000); err != nil {
 			t.Fatal(err)
 		}
 		isQuiet("during a move")

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -123,6 +124,35 @@ func (c *growingCluster) commitOffset(metadata string) error {
 	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "orders", TopicID: topic.TopicID}}
 	req.Topics[0].Partitions = append(req.Topics[0].Partitions, partition)
 	return kerr.ErrorForCode(c.ask(req).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
+}
+
+// fillOffsets commits so much that a throttle of 1kB holds the copy back for minutes.
+func (c *growingCluster) fillOffsets() {
+	for range 100 {
+		poll.Within(time.Minute).UntilNil(c.t, "a commit", func() error { return c.commitOffset(strings.Repeat("x", 4000)) })
+	}
+}
+
+// interruptAt runs a command, and ends its context as Ctrl-C does when the command prints the text. It returns the error.
+func (c *growingCluster) interruptAt(text, args string) string {
+	c.t.Helper()
+	ctx, interrupt := context.WithCancel(c.t.Context())
+	defer interrupt()
+	out := writerFunc(func(p []byte) (int, error) {
+		if strings.Contains(string(p), text) {
+			interrupt()
+		}
+		return len(p), nil
+	})
+	command := Command()
+	command.SetArgs(strings.Fields(args))
+	command.SetOut(out)
+	command.SetErr(out)
+	err := command.ExecuteContext(ctx)
+	if err == nil {
+		c.t.Fatalf("%s was not interrupted", args)
+	}
+	return err.Error()
 }
 
 // beginTransaction writes a record to orders, and returns the function that asks broker 1 once to commit it.
@@ -253,6 +283,7 @@ func TestGrowingKeepsTheOperatorsChoices(t *testing.T) {
 		for _, want := range []string{
 			"__consumer_offsets keeps min.insync.replicas=1, because it is set for this topic",
 			"__transaction_state will have min.insync.replicas=1, because a broker sets transaction.state.log.min.isr",
+			"If no broker sets it, finish the upgrade",
 			"__share_group_state will have only 1 replica, because a broker sets share.coordinator.state.topic.replication.factor",
 		} {
 			c.says(want, replicateInternalTopics)
@@ -270,13 +301,11 @@ func TestInternalTopicsStayWritableWhileTheyGrow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := beginWithOneBroker(t, "min.insync.replicas=2")
 		c.useCoordinators()
-		for range 100 { // a throttle of 1kB holds the copy of these back for minutes
-			poll.Within(time.Minute).UntilNil(t, "a commit", func() error { return c.commitOffset(strings.Repeat("x", 4000)) })
-		}
+		c.fillOffsets()
 		c.growTo(3)
 		beginMoves := func() {
 			t.Helper()
-			c.says("Then run gracchus cluster replicate-internal-topics", replicateInternalTopics+" --no-wait --throttle 1kB")
+			c.says("The moves have begun", replicateInternalTopics+" --no-wait --throttle 1kB")
 			if err := c.commitOffset(""); err != nil {
 				t.Errorf("during the move: %v", err)
 			}
@@ -288,14 +317,94 @@ func TestInternalTopicsStayWritableWhileTheyGrow(t *testing.T) {
 		mustRun(t, "cluster", "cancel", "--yes")
 		c.expectTopics("1/2 3/1 3/1") // the two empty topics have moved at once
 		beginMoves()
-		c.says("Run gracchus cluster replicate-internal-topics --execute", "cluster resume --throttle off")
-		c.says("", replicateInternalTopics)
+		c.says("Topic __transaction_state has min.insync.replicas=2", "cluster resume --throttle off")
 		c.expectTopics("3/2 3/2 3/2")
 
 		// The topic inherits its value again.
 		mustRun(t, "config", "alter", "broker", "--default", "--add-config", "min.insync.replicas=3")
 		c.expectTopics("3/3 3/2 3/2")
 		c.says("orders has min.insync.replicas=3, so it refuses writes with acks=all until", "topic alter orders --replication-factor 3")
+	})
+}
+
+func TestInterruptedGrowthEndsAsPlanned(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it grows several clusters")
+	}
+	const slowly = " --throttle 1kB"
+	const resume = "cluster resume --throttle off"
+	const dropped = "topic __consumer_offsets does not get the planned min.insync.replicas"
+	interrupt := func(c *growingCluster, at, command, advice string) {
+		if got := c.interruptAt(at, command+slowly); !strings.Contains(got, advice) {
+			c.t.Errorf("%s says %q, want …%s…", command, got, advice)
+		}
+	}
+	for name, way := range map[string]struct {
+		grow func(*growingCluster)
+		want string
+	}{
+		"Ctrl-C": {func(c *growingCluster) {
+			interrupt(c, "raises min.insync.replicas", replicateInternalTopics, "run the command again")
+			c.expectTopics("1/1 1/1 1/1")
+			interrupt(c, "partitions moved", replicateInternalTopics, "finish with gracchus cluster resume")
+			c.says("Topic __consumer_offsets has min.insync.replicas=2", resume)
+		}, "3/2 3/2 3/2"},
+		"topic alter, and the moves end unseen": {func(c *growingCluster) {
+			c.says("also raises", "topic alter --replication-factor 3 --execute --no-wait --throttle off "+protocol.ConsumerOffsetsTopic)
+			poll.Within(time.Minute).UntilNil(c.t, "the end of the moves", func() error {
+				return moves.Cluster{Client: c.client, Timeout: time.Minute}.CheckIdle(c.t.Context())
+			})
+			c.says("", resume)
+		}, "3/2 1/1 1/1"},
+		"the operator sets a value meanwhile": {func(c *growingCluster) {
+			c.says("", replicateInternalTopics+" --no-wait"+slowly)
+			mustRun(c.t, "config", "alter", "topic", protocol.ConsumerOffsetsTopic, "--add-config", "min.insync.replicas=1")
+			c.says("", resume)
+		}, "3/1 3/2 3/2"},
+		"cancel": {func(c *growingCluster) {
+			c.says("", replicateInternalTopics+" --no-wait"+slowly)
+			c.says(dropped, "cluster cancel --yes")
+			c.says("", resume)
+		}, "1/1 3/1 3/1"},
+		"another tool cancels": {func(c *growingCluster) {
+			c.says("", replicateInternalTopics+" --no-wait"+slowly)
+			if _, _, err := (moves.Cluster{Client: c.client, Timeout: time.Minute}).Cancel(c.t.Context(), false); err != nil {
+				c.t.Fatal(err)
+			}
+			c.says(dropped, resume)
+		}, "1/1 3/2 3/2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := beginWithOneBroker(t)
+				c.useCoordinators()
+				c.fillOffsets()
+				c.growTo(3)
+				way.grow(c)
+				c.expectTopics(way.want)
+				if got := run(t, "", "config", "describe", "broker", "--default"); got.code != 0 || strings.Contains(got.out, "gracchus.moves") {
+					t.Errorf("a note is left: %+v", got)
+				}
+			})
+		})
+	}
+}
+
+func TestGrowingWithoutTheRightToSaveThePlan(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := beginWithOneBroker(t, "authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "allow.everyone.if.no.acl.found=true")
+		c.useCoordinators()
+		c.growTo(3)
+		all := kmsg.CreateACLsRequestCreation{
+			ResourceType: kmsg.ACLResourceTypeCluster, ResourceName: "kafka-cluster", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+			Principal: "User:*", Host: "*", Operation: kmsg.ACLOperationAll, PermissionType: kmsg.ACLPermissionTypeAllow,
+		}
+		denied := all
+		denied.Operation = kmsg.ACLOperationAlterConfigs
+		denied.PermissionType = kmsg.ACLPermissionTypeDeny
+		c.ask(&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{all, denied}})
+		c.says("resume will not raise min.insync.replicas", replicateInternalTopics+" --throttle off")
+		c.expectTopics("3/2 3/2 3/2")
 	})
 }
 

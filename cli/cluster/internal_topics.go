@@ -32,8 +32,8 @@ each running broker, up to three. When a topic has three, the command raises its
 min.insync.replicas to 2. Run it after a cluster has grown from one or two brokers.
 
 It lowers nothing, and stays within the values that the brokers' properties set,
-such as transaction.state.log.min.isr. After an interruption, finish the moves
-and run it again.
+such as transaction.state.log.min.isr. After an interruption, gracchus cluster
+resume also raises the setting.
 
 ` + PlanHelp,
 		Example: `  gracchus cluster replicate-internal-topics
@@ -140,7 +140,26 @@ func planMinISR(
 
 func warnOfLimit(out io.Writer, topic, outcome, property string) {
 	output.Warn(out, fmt.Sprintf("topic %s will have %s, because a broker sets %s. To make the topic safer, "+
-		"raise or remove that property, restart the broker, and run gracchus cluster replicate-internal-topics", topic, outcome, property))
+		"raise or remove that property and restart the broker. If no broker sets it, finish the upgrade: a broker of an earlier release "+
+		"reports its own default as set. Then %s", topic, outcome, property, replicateAgain))
+}
+
+const replicateAgain = "run gracchus cluster replicate-internal-topics --execute"
+
+// raisePrinter returns a function that tells the user the outcome of a planned change of min.insync.replicas.
+func raisePrinter(out io.Writer) func(moves.RaiseOutcome) {
+	return func(outcome moves.RaiseOutcome) {
+		if outcome.Done {
+			fmt.Fprintf(out, "Topic %s has min.insync.replicas=%d.\n", outcome.Topic, outcome.To)
+		} else {
+			warnOfDroppedRaise(out, outcome.Topic)
+		}
+	}
+}
+
+func warnOfDroppedRaise(out io.Writer, topic string) {
+	output.Warn(out, fmt.Sprintf("topic %s does not get the planned min.insync.replicas, because the plan was cancelled or has not begun. "+
+		"To make the topic safer, %s", topic, replicateAgain))
 }
 
 // planMinISROfGrowingTopics is planMinISR for "topic alter --replication-factor". It concerns only the internal topics that reach

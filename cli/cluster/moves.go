@@ -156,6 +156,9 @@ On a terminal the command asks first.`,
 				if err != nil {
 					return err
 				}
+				if err := cl.DropRaises(ctx, func(topic string) { warnOfDroppedRaise(cmd.ErrOrStderr(), topic) }); err != nil {
+					return fmt.Errorf("no move runs, but a planned change of min.insync.replicas may be left: run the command again: %w", err)
+				}
 				if cmdline.WantsJSON(cmd) {
 					return output.JSON(cmd.OutOrStdout(), newEndedMoves(cancelled, stillThrottled))
 				}

@@ -85,6 +85,15 @@ func withMoves(cmd *cobra.Command, c *connect.Flags, action func(ctx context.Con
 	})
 }
 
+// explainEarlyInterruption is for the error of a step before the first change. After Ctrl-C there, "cluster resume" would find
+// nothing to finish.
+func explainEarlyInterruption(ctx context.Context, err error) error {
+	if ctx.Err() != nil && (errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx))) {
+		return exit.Errorf(exit.Failed, "interrupted before any move has begun: run the command again")
+	}
+	return err
+}
+
 // moveJob has the steps in which the commands that move replicas differ. Only plan is required.
 type moveJob struct {
 	prepare  func(context.Context, moves.Cluster, *moves.State) error // checks or completes the state before the planning
@@ -114,7 +123,7 @@ func (f *PlanFlags) run(cmd *cobra.Command, c *connect.Flags, job moveJob) error
 	return withMoves(cmd, c, func(ctx context.Context, cl moves.Cluster) error {
 		p, err := f.makePlan(ctx, cmd, cl, job)
 		if err != nil {
-			return err
+			return explainEarlyInterruption(ctx, err)
 		}
 		if job.announce != nil {
 			job.announce()
@@ -180,20 +189,25 @@ func (f *PlanFlags) makePlan(ctx context.Context, cmd *cobra.Command, cl moves.C
 // carryOut starts the moves of result and, without --no-wait, follows them to their end. It records in result how far it got.
 func (f *PlanFlags) carryOut(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, job moveJob, result *ExecutedPlan) (err error) {
 	if err := ctx.Err(); err != nil {
-		return err
+		return explainEarlyInterruption(ctx, err)
 	}
 	progressCtx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
 	defer erase()
-	if err := cl.Start(progressCtx, result.Moves, result.Throttle); err != nil {
-		return err
+	unsaved, err := cl.Start(progressCtx, result.Plan, result.Throttle)
+	if err != nil {
+		return explainEarlyInterruption(ctx, err)
 	}
 	result.Executed = true
 	electReordered(progressCtx, cl, result.Moves)
 	erase()
+	if len(unsaved) > 0 && len(result.Moves) > 0 {
+		output.Warn(cmd.ErrOrStderr(), "gracchus cluster resume will not raise min.insync.replicas, because saving the plan needs "+
+			"ALTER_CONFIGS on the cluster. If this command ends before the moves, "+replicateAgain+" after them")
+	}
 	if f.noWait && len(result.Moves) > 0 {
 		fmt.Fprintln(cmd.ErrOrStderr(), "The moves have begun. Run gracchus cluster resume to follow them and to remove the throttle.")
-		if len(result.MinISR) > 0 {
-			fmt.Fprintln(cmd.ErrOrStderr(), "Then run gracchus cluster replicate-internal-topics --execute to raise min.insync.replicas.")
+		if len(result.MinISR) > len(unsaved) {
+			fmt.Fprintln(cmd.ErrOrStderr(), "That command also raises min.insync.replicas.")
 		}
 		if job.detach == nil {
 			return nil
@@ -204,11 +218,10 @@ func (f *PlanFlags) carryOut(ctx context.Context, cmd *cobra.Command, cl moves.C
 	if err != nil {
 		return err
 	}
-	for _, change := range result.MinISR {
-		if err := cl.RaiseMinISR(ctx, change); err != nil {
-			return fmt.Errorf("%w; when that is mended, run gracchus cluster replicate-internal-topics --execute", err)
+	for _, change := range unsaved {
+		if err := cl.Raise(ctx, change, raisePrinter(cmd.ErrOrStderr())); err != nil {
+			return fmt.Errorf("%w; when that is mended, %s", err, replicateAgain)
 		}
-		fmt.Fprintf(cmd.ErrOrStderr(), "Topic %s has min.insync.replicas=%d.\n", change.Topic, change.To)
 	}
 	result.Finished = true
 	if job.check == nil {

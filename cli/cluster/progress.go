@@ -25,7 +25,7 @@ import (
 
 // finishMoves shows the progress of the running moves (begun) until they end, and removes the throttle. It then elects the preferred
 // leaders of their partitions, and of the partitions whose moves were over before the call (ended).
-// It returns the brokers whose throttle could not be removed.
+// Finally, it raises min.insync.replicas where a plan says so. It returns the brokers whose throttle could not be removed.
 func finishMoves(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, begun []plan.Move, ended []plan.ID) ([]int32, error) {
 	view := newMoveView(cmd.ErrOrStderr(), begun)
 	err := cl.Follow(ctx, func(p moves.Progress) { view.show(time.Now(), p) })
@@ -40,17 +40,20 @@ func finishMoves(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, begu
 	if err != nil {
 		return nil, err
 	}
-	ctx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
+	progressCtx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
 	defer erase()
-	if err := cl.Confirm(ctx, begun); err != nil { // waits until all brokers know the new replicas
+	if err := cl.Confirm(progressCtx, begun); err != nil { // waits until all brokers know the new replicas
 		return nil, err
 	}
-	if err := cl.Elect(ctx, append(idsOfMoves(begun), ended...)); err != nil {
+	if err := cl.Elect(progressCtx, append(idsOfMoves(begun), ended...)); err != nil {
 		return nil, err
 	}
 	erase() // the progress line must be gone before the next line is printed
 	if len(begun) > 0 || len(ended) > 0 {
 		fmt.Fprintln(cmd.ErrOrStderr(), "All moves have ended.")
+	}
+	if err := cl.FinishRaises(ctx, raisePrinter(cmd.ErrOrStderr())); err != nil {
+		return nil, fmt.Errorf("%w; when that is mended, run gracchus cluster resume", err)
 	}
 	return stillThrottled, nil
 }

@@ -3,6 +3,7 @@ package moves
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,38 +27,85 @@ import (
 
 const minISRName = internaltopic.MinInSyncSetting
 
-// minISRNote saves the min.insync.replicas that a topic had before a move. It is stored like a note of a throttle:
+// minISRNote saves the min.insync.replicas that a topic gets after its moves. It is stored like a note of a throttle:
 //
-//	gracchus.moves.min.insync.replicas/TOPIC/LOWERED/BEFORE
+//	KIND/TOPIC/DURING/AFTER
+//
+// A value is "" if the topic inherits the setting.
 type minISRNote struct {
-	topic   string
-	lowered string // the value during the move
-	before  string // "" if the topic inherited the setting
+	kind   string
+	topic  string
+	during string // the value during the moves; if the topic has another one at their end, somebody has set it, and it stays
+	after  string
 }
 
-const minISRNotePrefix = "gracchus.moves." + minISRName
+// The kinds of a minISRNote.
+const (
+	loweredMinISR = "gracchus.moves." + minISRName // the old value returns, however the moves end
+	plannedMinISR = loweredMinISR + ".planned"     // the value rises if the topic has got its replicas
+)
 
 func (n minISRNote) name() string {
-	return strings.Join([]string{minISRNotePrefix, n.topic, n.lowered, n.before}, "/")
+	return strings.Join([]string{n.kind, n.topic, n.during, n.after}, "/")
 }
 
-// readMinISRNotes returns the notes. A user who may not read them gets none, and cannot have written one either.
-func (c Cluster) readMinISRNotes(ctx context.Context) (all []minISRNote, err error) {
+// readMinISRNotes returns the notes of one kind, sorted. A user who may not read them gets none, and cannot have written one either.
+func (c Cluster) readMinISRNotes(ctx context.Context, kind string) (all []minISRNote, err error) {
 	found, err := c.describe(ctx, c.Client, brokerConfig, []string{allBrokers})
 	if admin.IsDenial(err) {
 		return nil, nil
 	}
-	for name := range found[allBrokers] {
-		if parts := strings.Split(name, "/"); len(parts) == 4 && parts[0] == minISRNotePrefix {
-			all = append(all, minISRNote{topic: parts[1], lowered: parts[2], before: parts[3]})
+	for _, name := range slices.Sorted(maps.Keys(found[allBrokers])) {
+		if parts := strings.Split(name, "/"); len(parts) == 4 && parts[0] == kind {
+			all = append(all, minISRNote{kind: kind, topic: parts[1], during: parts[2], after: parts[3]})
 		}
 	}
 	return all, err
 }
 
+// settleMinISRNotes calls settle for each note of one kind whose topic is not moving, and then deletes the note. It repeats that
+// after an error. The caller must have the lock.
+func (c Cluster) settleMinISRNotes(ctx context.Context, kind string, settle func(minISRNote) error) error {
+	return c.retry(ctx, func() error {
+		saved, err := c.readMinISRNotes(ctx, kind)
+		if err != nil {
+			return err
+		}
+		for _, n := range saved {
+			running, err := c.RunningMoves(ctx)
+			if err != nil {
+				return err
+			}
+			if len(movesOf(running, n.topic)) > 0 {
+				continue
+			}
+			if err := settle(n); err != nil {
+				return err
+			}
+			if err := c.setSharedProperties(ctx, []string{n.name()}, ""); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// lockAndSettleMinISRNotes is settleMinISRNotes for a caller without the lock. It takes the lock only if there are such notes.
+func (c Cluster) lockAndSettleMinISRNotes(ctx context.Context, kind string, settle func(minISRNote) error) error {
+	var saved []minISRNote
+	err := c.retry(ctx, func() (err error) {
+		saved, err = c.readMinISRNotes(ctx, kind)
+		return err
+	})
+	if err != nil || len(saved) == 0 {
+		return err
+	}
+	return c.WithLock(ctx, func() error { return c.settleMinISRNotes(ctx, kind, settle) })
+}
+
 // HasLoweredMinISR reports whether an earlier command has lowered min.insync.replicas of a topic, and has not restored it.
 func (c Cluster) HasLoweredMinISR(ctx context.Context, topic string) (bool, error) {
-	saved, err := c.readMinISRNotes(ctx)
+	saved, err := c.readMinISRNotes(ctx, loweredMinISR)
 	return slices.ContainsFunc(saved, func(n minISRNote) bool { return n.topic == topic }), err
 }
 
@@ -66,6 +114,9 @@ type MinISR struct {
 	Value  int
 	Source kmsg.ConfigSource
 }
+
+// exists reports whether the topic exists. If not, m is the zero value.
+func (m MinISR) exists() bool { return m != MinISR{} }
 
 // own returns the value if it is set for the topic itself, and "" otherwise.
 func (m MinISR) own() string {
@@ -77,7 +128,11 @@ func (m MinISR) own() string {
 
 // MinISRs returns min.insync.replicas by topic. It omits topics that do not exist.
 func (c Cluster) MinISRs(ctx context.Context, topics []string) (map[string]MinISR, error) {
-	found, err := c.describe(ctx, c.Client, topicConfig, topics, minISRName)
+	return c.minISRsAt(ctx, c.Client, topics)
+}
+
+func (c Cluster) minISRsAt(ctx context.Context, from kmsg.Requestor, topics []string) (map[string]MinISR, error) {
+	found, err := c.describe(ctx, from, topicConfig, topics, minISRName)
 	all := map[string]MinISR{}
 	for topic, values := range found {
 		value, _ := strconv.Atoi(text.OrEmpty(values[minISRName].Value))
@@ -123,98 +178,67 @@ func (c Cluster) lowerMinISROf(ctx context.Context, topic string, replicas int) 
 	if current[topic].Value <= replicas {
 		return nil
 	}
-	n := minISRNote{topic: topic, lowered: strconv.Itoa(replicas), before: current[topic].own()}
+	n := minISRNote{kind: loweredMinISR, topic: topic, during: strconv.Itoa(replicas), after: current[topic].own()}
 	if err := c.setSharedProperties(ctx, []string{n.name()}, "true"); err != nil {
 		return err
 	}
-	return c.setMinISR(ctx, topic, n.lowered)
+	return c.setMinISR(ctx, topic, n.during)
 }
 
-// setMinISR sets min.insync.replicas of a topic. With the value "", the topic inherits it.
+// setMinISR sets min.insync.replicas of a topic, and waits until all brokers show it. With the value "", the topic inherits it.
 func (c Cluster) setMinISR(ctx context.Context, topic, value string) error {
-	return c.alter(ctx, topicConfig, map[string]edits{topic: {minISRName: value}})
+	if err := c.alter(ctx, topicConfig, map[string]edits{topic: {minISRName: value}}); err != nil {
+		return err
+	}
+	return c.retry(ctx, func() error {
+		current, err := c.agreedMinISR(ctx, topic)
+		if err == nil && current.exists() && current.own() != value {
+			return errNotApplied
+		}
+		return err
+	})
+}
+
+// agreedMinISR returns min.insync.replicas of a topic, or an error if the running brokers differ about it. The word of one broker
+// is not enough to delete a note: a broker may show an old value, or may not know the topic just after its start.
+// If the topic inherits the setting, the result is the lowest value.
+func (c Cluster) agreedMinISR(ctx context.Context, topic string) (MinISR, error) {
+	ids, err := c.runningBrokers(ctx)
+	if err != nil {
+		return MinISR{}, err
+	}
+	var agreed MinISR
+	for i, id := range ids {
+		found, err := c.minISRsAt(ctx, c.broker(id), []string{topic})
+		if err != nil {
+			return MinISR{}, err
+		}
+		shown := found[topic]
+		if i > 0 && (shown.exists() != agreed.exists() || shown.own() != agreed.own()) {
+			return MinISR{}, fmt.Errorf("the brokers %d and %d differ about %s of topic %s", ids[0], id, minISRName, topic)
+		}
+		if i == 0 || shown.Value < agreed.Value {
+			agreed = shown
+		}
+	}
+	return agreed, nil
 }
 
 // RestoreMinISR gives topics the min.insync.replicas back that they had before their moves. It skips topics that are still moving.
 // A value that somebody has set meanwhile stays.
 func (c Cluster) RestoreMinISR(ctx context.Context) error {
-	var saved []minISRNote
-	err := c.retry(ctx, func() (err error) {
-		saved, err = c.readMinISRNotes(ctx)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	if len(saved) == 0 {
-		return nil // the lock is not needed
-	}
-	return c.WithLock(ctx, func() error { return c.restoreMinISR(ctx) })
+	return c.lockAndSettleMinISRNotes(ctx, loweredMinISR, func(n minISRNote) error { return c.restoreMinISROf(ctx, n) })
 }
 
 // restoreMinISR is RestoreMinISR for a caller that has the lock.
 func (c Cluster) restoreMinISR(ctx context.Context) error {
-	return c.retry(ctx, func() error {
-		saved, err := c.readMinISRNotes(ctx)
-		if err != nil {
-			return err
-		}
-		for _, n := range saved {
-			if err := c.restoreMinISROf(ctx, n); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	return c.settleMinISRNotes(ctx, loweredMinISR, func(n minISRNote) error { return c.restoreMinISROf(ctx, n) })
 }
 
 func (c Cluster) restoreMinISROf(ctx context.Context, n minISRNote) error {
-	running, err := c.RunningMoves(ctx)
-	if err != nil {
+	current, err := c.agreedMinISR(ctx, n.topic)
+	if err != nil || current.own() != n.during {
 		return err
 	}
-	if len(movesOf(running, n.topic)) > 0 {
-		return nil
-	}
-	current, err := c.MinISRs(ctx, []string{n.topic})
-	if err != nil {
-		return err
-	}
-	if current[n.topic].own() == n.lowered {
-		if err := c.setMinISR(ctx, n.topic, n.before); err != nil {
-			return err
-		}
-	}
-	return c.setSharedProperties(ctx, []string{n.name()}, "")
-}
-
-// RaiseMinISR carries out a change of a plan, after its moves. It waits until each partition of the topic has as many replicas in
-// sync as the new value requires, and fails otherwise. It never lowers the setting.
-func (c Cluster) RaiseMinISR(ctx context.Context, change plan.MinISRChange) error {
-	err := c.retry(ctx, func() error {
-		current, err := c.MinISRs(ctx, []string{change.Topic})
-		if err != nil {
-			return err
-		}
-		if current[change.Topic].Value >= change.To {
-			return nil
-		}
-		s, err := c.metadata(ctx, controller{c}, change.Topic)
-		if err != nil {
-			return err
-		}
-		if s.Incomplete != nil {
-			return s.Incomplete
-		}
-		for _, p := range s.Partitions {
-			if len(p.ISR) < change.To {
-				return fmt.Errorf("partition %s has only %s in sync, and would refuse writes", p.ID, text.Count(len(p.ISR), "replica"))
-			}
-		}
-		return c.setMinISR(ctx, change.Topic, strconv.Itoa(change.To))
-	})
-	if err != nil {
-		return fmt.Errorf("cannot raise %s of topic %s to %d: %w", minISRName, change.Topic, change.To, err)
-	}
-	return nil
+	return c.setMinISR(ctx, n.topic, n.after)
 }

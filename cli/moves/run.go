@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
@@ -19,16 +20,33 @@ import (
 // Start sets the throttle, unless rate is 0, and gives all moves to the controller, which finishes them even if this program
 // exits. If the controller refuses a move, Start cancels the others and removes the throttle. It fails if the partitions
 // have moved since the plan was made. Once it has begun to make changes it ignores the end of ctx, so that it leaves no partial plan.
-func (c Cluster) Start(ctx context.Context, moves []plan.Move, rate int64) error {
-	if len(moves) == 0 {
-		return nil
+//
+// Start also saves p.MinISR for [Cluster.FinishRaises]. It returns these changes as unsaved if the user lacks the rights for that.
+func (c Cluster) Start(ctx context.Context, p plan.Plan, rate int64) (unsaved []plan.MinISRChange, err error) {
+	if len(p.Moves) == 0 && len(p.MinISR) == 0 {
+		return nil, nil
 	}
-	return c.WithLock(ctx, func() error {
-		if err := c.checkCurrent(ctx, moves); err != nil {
+	err = c.WithLock(ctx, func() error {
+		if err := c.checkCurrent(ctx, p.Moves); err != nil {
 			return err
 		}
-		return c.throttleAndAssign(context.WithoutCancel(ctx), moves, rate)
+		ctx := context.WithoutCancel(ctx)
+		noteNames, err := c.saveRaises(ctx, p.MinISR)
+		if admin.IsDenial(err) {
+			unsaved = p.MinISR
+		} else if err != nil {
+			return fmt.Errorf("%w; no move has begun", err)
+		}
+		if len(p.Moves) == 0 {
+			return nil
+		}
+		err = c.throttleAndAssign(ctx, p.Moves, rate)
+		if err != nil {
+			_ = c.setSharedProperties(ctx, noteNames, "") // if this fails, resume or cancel deletes the notes
+		}
+		return err
 	})
+	return unsaved, err
 }
 
 // CheckIdle returns an error if partitions are moving.
