@@ -66,6 +66,15 @@ func (c *growingCluster) ask(req kmsg.Request) kmsg.Response {
 	return resp
 }
 
+// awaitEmptyTopicsMoved waits for the moves of the two internal topics without records, which no throttle holds back.
+func (c *growingCluster) awaitEmptyTopicsMoved() {
+	poll.Until(c.t, "the end of the moves of the empty topics", func() bool {
+		got := run(c.t, "", "cluster", "moves")
+		isMoving := strings.Contains(got.out, protocol.TransactionStateTopic) || strings.Contains(got.out, protocol.ShareGroupStateTopic)
+		return got.code == 0 && !isMoving
+	})
+}
+
 // useCoordinators makes broker 1 create the topics of the three coordinators.
 func (c *growingCluster) useCoordinators() {
 	for keyType, key := range []string{"group", "transaction", "queue:4L6g3nShT-eMCtK--X86sw:0"} {
@@ -314,8 +323,9 @@ func TestInternalTopicsStayWritableWhileTheyGrow(t *testing.T) {
 			}
 		}
 		beginMoves()
+		c.awaitEmptyTopicsMoved()
 		mustRun(t, "cluster", "cancel", "--yes")
-		c.expectTopics("1/2 3/1 3/1") // the two empty topics have moved at once
+		c.expectTopics("1/2 3/1 3/1")
 		beginMoves()
 		c.says("Topic __transaction_state has min.insync.replicas=2", "cluster resume --throttle off")
 		c.expectTopics("3/2 3/2 3/2")
@@ -363,11 +373,13 @@ func TestInterruptedGrowthEndsAsPlanned(t *testing.T) {
 		}, "3/1 3/2 3/2"},
 		"cancel": {func(c *growingCluster) {
 			c.says("", replicateInternalTopics+" --no-wait"+slowly)
+			c.awaitEmptyTopicsMoved()
 			c.says(dropped, "cluster cancel --yes")
 			c.says("", resume)
 		}, "1/1 3/1 3/1"},
 		"another tool cancels": {func(c *growingCluster) {
 			c.says("", replicateInternalTopics+" --no-wait"+slowly)
+			c.awaitEmptyTopicsMoved()
 			if _, _, err := (moves.Cluster{Client: c.client, Timeout: time.Minute}).Cancel(c.t.Context(), false); err != nil {
 				c.t.Fatal(err)
 			}
