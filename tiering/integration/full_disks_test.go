@@ -264,8 +264,13 @@ func TestTrimWhileFullFollowersAreBehind(t *testing.T) {
 		c.sendMany("events", 64)
 		c.fillDisks(2, 3)
 		c.sendMany("events", 3)
-		c.Nodes[1].Kill()
-		c.Nodes[1].Start()
+		// The crash of a follower begins a new leader epoch. That of the controller may not, if it is back before its successor acts.
+		follower := c.Nodes[1]
+		if _, isController := follower.Broker().Parts().Controller.Active(); isController {
+			follower = c.Nodes[2]
+		}
+		follower.Kill()
+		follower.Start()
 		c.await("the end is not available", func() bool {
 			_, err := admin.ListOffsets(c.T.Context(), c.kafka.Broker(1), map[string][]int32{"events": {0}}, admin.Latest, admin.ReadUncommitted)
 			return errors.Is(err, kerr.OffsetNotAvailable)
