@@ -13,7 +13,7 @@ func mirrorTable(r *Results) string {
 	}{
 		{"a backlog with lz4: CPU s/GB", "a ratio of 0.2", figure{mirrorCopy, backlogCell, cpuPerGB}},
 		{"2,000 records a second, from a producer there to a consumer here: p99, ms", "20", figure{mirrorCopy, latencyCell, p99}},
-		{"a round trip of 50 ms, one partition: MB/s, more is better", "50", figure{mirrorCopy, slowLinkCell, rate}},
+		{"a round trip of 50 ms, one partition: MB/s, more is better", "a ratio of 2", figure{mirrorCopy, slowLinkCell, rate}},
 		{"1,000 idle partitions: % of a core", "", figure{mirrorIdle, fewIdleCell, coreShare}},
 		{"10,000 idle partitions: % of a core", "5, and ten times the row above", figure{mirrorIdle, manyIdleCell, coreShare}},
 		{"the target's own producers: p99, ms", "", figure{mirrorCopy, firstCopyCell, quietP99}},
