@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -64,11 +65,14 @@ func deleteBesideWaiting(b *bench, subject string, waiting int) (Values, error) 
 }
 
 // trafficOfDeletion creates topics, and deletes them one after the other. It returns the median of the kB that pass the link for one
-// deletion, because the first ones also see the end of the controller's earlier work.
+// deletion.
 func trafficOfDeletion(b *bench, z *largeZooKeeper, link *countingLink, addr string) (float64, error) {
 	const deletions = 21
 	topics := groupNames(b.topic(), deletions)
 	if err := createTopics(addr, 1, topics...); err != nil {
+		return 0, err
+	}
+	if err := link.untilQuiet(b); err != nil { // the broker still reads the other topics after its start
 		return 0, err
 	}
 	var costs []float64
@@ -85,6 +89,20 @@ func trafficOfDeletion(b *bench, z *largeZooKeeper, link *countingLink, addr str
 		before = after
 	}
 	return median(costs), nil
+}
+
+// untilQuiet waits until nothing has passed the link for a moment.
+func (l *countingLink) untilQuiet(b *bench) error {
+	last := int64(-1)
+	isQuiet := poll.Within(b.scale.large.limit).Every(250 * time.Millisecond).Reaches(func() bool {
+		previous := last
+		last = l.inBothDirections()
+		return last == previous
+	})
+	if !isQuiet {
+		return errors.New("the traffic with ZooKeeper does not end")
+	}
+	return nil
 }
 
 // untilDeleted waits until the controller has removed the request to delete a topic.
