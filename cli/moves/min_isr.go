@@ -171,14 +171,21 @@ func movesOf(all []plan.Move, topic string) []plan.Move {
 }
 
 func (c Cluster) lowerMinISROf(ctx context.Context, topic string, replicas int) error {
-	current, err := c.MinISRs(ctx, []string{topic})
+	found, err := c.MinISRs(ctx, []string{topic})
 	if err != nil {
 		return err
 	}
-	if current[topic].Value <= replicas {
+	current := found[topic]
+	if !current.exists() { // that broker may not know the topic yet
+		current, err = c.agreedMinISR(ctx, topic)
+		if err != nil {
+			return err
+		}
+	}
+	if current.Value <= replicas {
 		return nil
 	}
-	n := minISRNote{kind: loweredMinISR, topic: topic, during: strconv.Itoa(replicas), after: current[topic].own()}
+	n := minISRNote{kind: loweredMinISR, topic: topic, during: strconv.Itoa(replicas), after: current.own()}
 	if err := c.setSharedProperties(ctx, []string{n.name()}, "true"); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -78,8 +79,16 @@ func TestLaggingBrokerDoesNotLoseTheOldMinISR(t *testing.T) {
 				}))
 				simulator.CreateTopicOnBrokers(t, client, "t", "2", 1)
 				c := Cluster{Client: client, Timeout: time.Minute}
-				if err := c.lowerMinISROf(t.Context(), "t", 1); err != nil {
+				poll.Until(t, "both brokers know the topic", func() bool {
+					shown, err := c.agreedMinISR(t.Context(), "t")
+					return err == nil && shown.exists()
+				})
+				lags.Store(true)
+				if err := c.retry(t.Context(), func() error { return c.lowerMinISROf(t.Context(), "t", 1) }); err != nil {
 					t.Fatal(err)
+				}
+				if found, err := c.MinISRs(t.Context(), []string{"t"}); err != nil || found["t"].Value != 1 {
+					t.Fatalf("the setting was not lowered: the topic has %+v, error %v", found["t"], err)
 				}
 				lags.Store(true)
 				if err := c.RestoreMinISR(t.Context()); err != nil {
