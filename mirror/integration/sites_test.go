@@ -20,6 +20,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/mirrors"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -71,6 +72,9 @@ func newMembers(t *testing.T, h *simulator.Host, properties map[string]string) m
 		s.start()
 		t.Cleanup(s.stop)
 		members[int32(id)] = s
+	}
+	for _, s := range members {
+		poll.Until(t, "a member knows both brokers", func() bool { return len(s.broker.Parts().View.Snapshot().Brokers()) == len(members) })
 	}
 	return members
 }
