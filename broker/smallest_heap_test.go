@@ -11,6 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // A batch is larger than the budgets for requests, appends, responses and followers of the smallest broker. It still passes.
@@ -19,9 +20,14 @@ func TestSmallestBrokersReplicateABatchAboveTheirBudgets(t *testing.T) {
 		z := simulator.NewHostZooKeeper(t, simulator.NewHost())
 		z.Start()
 		defer z.Stop()
+		var brokers []*simulator.Broker
 		for id := 1; id <= 2; id++ {
 			b := startMember(t, z.Host.Neighbour(), id, func(e *broker.Env) { e.HeapBytes = sizing.SmallestHeapBytes })
 			defer simulator.Stop(t, b)
+			brokers = append(brokers, b)
+		}
+		for _, b := range brokers {
+			poll.Until(t, "a broker knows both", func() bool { return len(b.Parts().View.Snapshot().Brokers()) == len(brokers) })
 		}
 		c := z.Host.Client(t, kgo.SeedBrokers(simulator.MemberAddress(1)), kgo.ConsumeTopics("t"),
 			kgo.ProducerBatchMaxBytes(16<<20), kgo.ProducerBatchCompression(kgo.NoCompression()))

@@ -96,6 +96,7 @@ func (s *site) reach(end int64) time.Time {
 	if !poll.Within(10 * time.Minute).Every(roundTrip / 5).Reaches(func() bool { return s.log() != nil && s.log().EndOffset() >= end }) {
 		s.Fatalf("the copy has not reached offset %d: %+v", end, s.mirror().Rows())
 	}
+	synctest.Wait() // several ranges may arrive at this instant, and the caller must see all of them
 	return time.Now()
 }
 
@@ -120,18 +121,20 @@ func (s *site) expectWholeCopy(source *site) {
 	}
 }
 
-// The benchmark has these sizes. Linux limits a send buffer to 4 MiB.
+// The order of simultaneous events can cost the copy a few round trips. With a small window it needs many, so those matter less.
 func TestMirrorCopiesSeveralWindowsInARoundTrip(t *testing.T) {
 	if testing.Short() {
 		t.Skip("copies 150 MB")
 	}
 	withProxy(t, func(t *testing.T, source, target *site, proxy *sourceProxy) {
-		const window, size, batches = 4 << 20, 256 << 10, 560
-		const from, to = 120, 480 // the first two responses come over one connection, and so does the end
+		const window, size, batches = 1 << 20, 256 << 10, 560
+		const to = 480 // the end comes over one connection
 		link := proxy.distant(roundTrip, window)
 		source.fill("t", 0, batches, size)
 		target.beginToFollow(source)
-		began := target.reach(from)
+		// Two or three responses come over one connection, while the others connect. They do not count.
+		poll.Every(roundTrip/5).Until(t, "the first range", func() bool { return link.ranges.Load() > 0 })
+		began := time.Now()
 		first := target.endOf("t", 0)
 		roundTrips := float64(target.reach(to).Sub(began)) / float64(roundTrip)
 		windows := float64((target.endOf("t", 0)-first)*size) / window / roundTrips
