@@ -45,12 +45,7 @@ func (p *Pool) DialProbes(ctx context.Context, e cluster.Endpoint, timeout time.
 
 // Probe sends a probe, and returns the content of the response. It is empty if the receiver does not know probes.
 func (c *ProbeConn) Probe(ctx context.Context, content []byte) (result []byte, err error) {
-	req := &kmsg.ApiVersionsRequest{
-		Version:               protocol.ProbeVersion,
-		ClientSoftwareName:    protocol.BrokerSoftwareName,
-		ClientSoftwareVersion: protocol.BrokerSoftwareVersion,
-	}
-	req.UnknownTags.Set(protocol.ProbeTag, content)
+	req := NewProbeRequest(content)
 	resp, err := c.roundTrip(ctx, req)
 	if err != nil {
 		return nil, err
@@ -84,3 +79,14 @@ func (c *ProbeConn) Closed() <-chan struct{} { return c.conn.dead }
 
 // Close ends the connection.
 func (c *ProbeConn) Close() { c.conn.fail(ErrStopped) }
+
+// NewProbeRequest returns the request of a probe with this content.
+func NewProbeRequest(content []byte) *kmsg.ApiVersionsRequest {
+	req := &kmsg.ApiVersionsRequest{
+		Version:               protocol.ProbeVersion,
+		ClientSoftwareName:    protocol.BrokerSoftwareName,
+		ClientSoftwareVersion: protocol.BrokerSoftwareVersion,
+	}
+	req.UnknownTags.Set(protocol.ProbeTag, content)
+	return req
+}

@@ -54,12 +54,7 @@ func (c *Checker) attempt(ctx context.Context, t target) error {
 // sendProbe sends a probe, and reports whether it has got the special response for brokers. With TLS 1.3, a refused certificate
 // shows only after the handshake, so it also causes an error here.
 func sendProbe(send authn.RoundTrip) (takenForBroker bool, err error) {
-	req := &kmsg.ApiVersionsRequest{
-		Version:               protocol.ProbeVersion,
-		ClientSoftwareName:    protocol.BrokerSoftwareName,
-		ClientSoftwareVersion: protocol.BrokerSoftwareVersion,
-	}
-	req.UnknownTags.Set(protocol.ProbeTag, nil)
+	req := peer.NewProbeRequest(nil)
 	resp, err := send(req)
 	if err != nil {
 		return false, err
