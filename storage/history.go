@@ -2,7 +2,9 @@ package storage
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -35,22 +37,26 @@ func (ds Directories) History() (History, error) {
 }
 
 func (d *directory) history() (History, error) {
+	// Nearly every start finds this file, and so need not list all logs.
+	_, err := d.fs.Stat(d.join(doubtsFileName))
+	if err == nil {
+		return d.historyOfDoubts(), nil
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return NeverLoaded, err
+	}
 	entries, err := d.fs.ReadDir(d.path)
 	if err != nil {
 		return NeverLoaded, fmt.Errorf("list %s: %w", d.path, err)
 	}
-	history := NeverLoaded
 	for _, entry := range entries {
-		if entry.Name() == doubtsFileName {
-			return d.historyOfDoubts(), nil
-		}
 		_, _, nameErr := parseDirName(entry.Name())
 		isLog := entry.IsDir() && nameErr == nil
 		if isLog || entry.Name() == recoveryPointFile {
-			history = BeforeFormat10
+			return BeforeFormat10, nil
 		}
 	}
-	return history, nil
+	return NeverLoaded, nil
 }
 
 // historyOfDoubts takes a file that it cannot read for one of this release, which needs no upgrade. The load of the logs reports it.
