@@ -78,7 +78,7 @@ func downBrokerWarnings(metadata *kmsg.MetadataResponse, deleted []string) []str
 	format := text.Plural(len(topics), "topic %s has replicas on a broker that is down, so its name may stay taken",
 		"topics %s have replicas on a broker that is down, so their names may stay taken")
 	return []string{fmt.Sprintf(format+": start %s; for a broker that is lost, see gracchus doctor",
-		text.ListFirst(topics, len(topics), most), diagnose.BrokerNames(slices.Compact(down)))}
+		text.List(topics, most), diagnose.BrokerNames(slices.Compact(down)))}
 }
 
 // protectTierMetadata refuses the deletion of __remote_log_metadata while tiered topics need it.

@@ -66,7 +66,7 @@ func (l *leavingDeletions) announce() {
 		}
 		const most = 5
 		fmt.Fprintf(l.notes, "The deletion of %s needs broker %d: %s. With --execute, it goes on without this broker.\n",
-			text.Count(len(topics), "topic"), id, text.ListFirst(topics, len(topics), most))
+			text.Count(len(topics), "topic"), id, text.List(topics, most))
 		if !slices.Contains(l.running, id) {
 			fmt.Fprintf(l.notes, "Empty the log directories of broker %d before you start it again.\n", id)
 		}

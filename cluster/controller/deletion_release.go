@@ -60,7 +60,7 @@ func (x *deleter) release(broker int32) error {
 	if len(givenUp) > 0 {
 		const most = 10
 		x.logger.Warn("deletions of topics go on without a decommissioned broker; empty its log directories before it starts again",
-			"broker", broker, "topics", text.ListFirst(givenUp, len(givenUp), most))
+			"broker", broker, "topics", text.List(givenUp, most))
 	}
 	return x.resume()
 }

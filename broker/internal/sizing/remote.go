@@ -16,7 +16,7 @@ func (h Host) DownloadCores() int { return max(h.Cores/2, 1) }
 // compresses or encrypts takes about 16 MiB.
 func (h Host) Uploads() int { return int(h.buffer(1, 10)) * h.workSteps(16) }
 
-// MirrorBytes is the memory for the fetch responses of all mirrors. 64 MiB are enough for four fetchers at full speed.
+// MirrorBytes is the memory for the fetch responses of all mirrors. 64 MiB are enough for four fetchers of near sources.
 func (h Host) MirrorBytes() int64 { return h.buffer(4<<20, max(64<<20, h.HeapBytes/32)) }
 
 // remoteBudgets describes these limits for the reference documentation and for "gracchus doctor". Follows says how a limit
