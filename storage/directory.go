@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -56,6 +57,7 @@ type directory struct {
 
 	changes     changes // which logs have changed, so that periodic work can skip idle ones
 	checkpoints checkpoints
+	limits      offsetLimits
 	doubtsFile  doubtsFile // stores the "doubts": which logs may have lost records, for example in a power failure
 	removals    removals   // deleted partitions whose files still exist
 	aside       asideFiles // files in which the committed records that truncations have removed are saved for the operator
@@ -78,6 +80,12 @@ func newDirectory(path string, fsys vfs.FS, reserve int64, failed chan<- *direct
 	d.fs = &watchedFS{fs: fsys, dir: d}
 	d.space = diskSpace{dir: d, fs: fsys, reserveSize: reserve, becameFull: make(chan struct{}, 1)}
 	d.checkpoints.dir = d
+	d.limits = offsetLimits{
+		dir:     d,
+		request: make(chan struct{}, 1),
+		entries: map[*partitionLog]*limitEntry{},
+		stale:   map[protocol.TopicPartition]bool{},
+	}
 	d.aside.dir = d
 	return d
 }

@@ -13,6 +13,7 @@
 //	cleaner-offset-checkpoint         per compacted log: where the next compaction begins
 //	gracchus-reserve                  space for small files when the disk is full
 //	gracchus-log-doubts.json          the logs that may have lost records, see [Doubts]
+//	gracchus-offset-limits            per log that is being written: no acknowledged offset reaches this one, see commitlog.Limit
 //	gracchus-aside.orders-0.….log     committed records that a truncation has removed, see [AsideFile]
 //	orders-0/, orders-1/, …           partition logs, see package commitlog
 //	orders-2.<id>-delete/             a deleted partition, removed after file.delete.delay.ms

@@ -20,16 +20,35 @@ import (
 // Each online log directory gets a file with all doubts that are in memory, so a doubt follows a log that moves to another
 // directory. Any goroutine may call the methods.
 type Doubts struct {
-	dirs Directories
+	dirs    Directories
+	missing missingLogs // set by load
 
 	mu          sync.Mutex // guards the fields below; never held while a file is written
-	logs        map[protocol.TopicPartition]replicastatus.Doubt
+	logs        map[protocol.TopicPartition]Evidence
 	changeCount int64 // counts the changes of the map logs
 	lastRaise   int64 // the value of changeCount when a doubt was last added or made stronger
 }
 
+// Evidence is what a broker knows about a log in doubt.
+type Evidence struct {
+	Doubt replicastatus.Doubt
+	// AfterReboot means that the host has restarted without a clean stop, which can explain a stronger doubt than Rebooted too.
+	AfterReboot bool
+	// Limit bounds the lost offsets: all that the replica has acknowledged are below it, or below the log's end. It is
+	// replicastatus.NoLimit if that is unknown.
+	Limit int64
+}
+
+// merge returns the evidence that is true if both are.
+func (e Evidence) merge(other Evidence) Evidence {
+	return Evidence{Doubt: max(e.Doubt, other.Doubt), AfterReboot: e.AfterReboot || other.AfterReboot, Limit: max(e.Limit, other.Limit)}
+}
+
 // Of returns the doubt about a partition's log.
-func (d *Doubts) Of(tp protocol.TopicPartition) replicastatus.Doubt {
+func (d *Doubts) Of(tp protocol.TopicPartition) replicastatus.Doubt { return d.Evidence(tp).Doubt }
+
+// Evidence returns all that is known about the doubt. It is the zero value for a log without one.
+func (d *Doubts) Evidence(tp protocol.TopicPartition) Evidence {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.logs[tp]
@@ -42,20 +61,35 @@ func (d *Doubts) NoteMissing(tp protocol.TopicPartition) {
 	if d.dirs.anyOffline() {
 		return // the log may be in the offline directory, and Store.Create refuses to create it again
 	}
-	d.raise(tp, replicastatus.Missing)
+	d.raise(tp, d.missing.evidence(tp))
 }
 
-// raise adds a doubt, unless the log has a stronger one.
-func (d *Doubts) raise(tp protocol.TopicPartition, doubt replicastatus.Doubt) {
+// RaiseLimits durably records that other replicas may have acknowledged offsets up to these limits, which the logs here lack.
+// The logs are in doubt from then on.
+func (d *Doubts) RaiseLimits(limits map[protocol.TopicPartition]int64) error {
+	for tp, limit := range limits {
+		d.raise(tp, Evidence{Doubt: replicastatus.Rebooted, Limit: limit})
+	}
+	for dir := range d.dirs.online() {
+		if err := d.saveIfFileLacksDoubt(dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// raise adds evidence to what is known about a log.
+func (d *Doubts) raise(tp protocol.TopicPartition, e Evidence) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if doubt <= d.logs[tp] {
+	merged := d.logs[tp].merge(e)
+	if merged.Doubt == replicastatus.NoDoubt || merged == d.logs[tp] {
 		return
 	}
 	if d.logs == nil {
-		d.logs = map[protocol.TopicPartition]replicastatus.Doubt{}
+		d.logs = map[protocol.TopicPartition]Evidence{}
 	}
-	d.logs[tp] = doubt
+	d.logs[tp] = merged
 	d.changeCount++
 	d.lastRaise = d.changeCount
 }
@@ -64,7 +98,7 @@ func (d *Doubts) raise(tp protocol.TopicPartition, doubt replicastatus.Doubt) {
 func (d *Doubts) Clear(tp protocol.TopicPartition) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.logs[tp] == replicastatus.NoDoubt {
+	if d.logs[tp].Doubt == replicastatus.NoDoubt {
 		return
 	}
 	delete(d.logs, tp)
@@ -103,7 +137,7 @@ func (d *Doubts) save(dir *directory) error {
 	}
 	logs := maps.Clone(d.logs)
 	d.mu.Unlock()
-	if err := file.write(dir, logs); err != nil {
+	if err := file.write(dir, logs, len(d.dirs)); err != nil {
 		return fmt.Errorf("write %s: %w", doubtsFileName, storageError(err))
 	}
 	file.contentIsKnown = true
@@ -116,8 +150,8 @@ func (d *Doubts) count() map[replicastatus.Doubt]int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	counts := map[replicastatus.Doubt]int{}
-	for _, doubt := range d.logs {
-		counts[doubt]++
+	for _, e := range d.logs {
+		counts[e.Doubt]++
 	}
 	return counts
 }

@@ -28,10 +28,14 @@ type savedDoubts struct {
 	// same id, the host has not rebooted, and the directory is not a copy. The directory then has everything that was
 	// written, synced or not.
 	Lock string `json:"lock"`
-	// The partitions with each doubt, by topic.
+	// The partitions with each doubt, by topic. A partition with a stronger doubt is also in Rebooted if Evidence.AfterReboot is set.
 	Rebooted map[string][]int32 `json:"rebooted,omitempty"` // the host has restarted without a clean stop
 	Short    map[string][]int32 `json:"short,omitempty"`    // the log ended below one of its checkpoints
 	Missing  map[string][]int32 `json:"missing,omitempty"`  // the log was gone
+	// Limits has Evidence.Limit by topic and partition.
+	Limits map[string]map[int32]int64 `json:"limits,omitempty"`
+	// Directories is the number of the broker's log directories. It shows the next process that one has left log.dirs.
+	Directories int `json:"directories,omitempty"`
 }
 
 const doubtsFileVersion = 1
@@ -57,42 +61,60 @@ type doubtsFile struct {
 	savedChangeCount atomic.Int64
 }
 
-// read returns the doubts in the file. sameBoot is true if the lock file's id shows that the host has not rebooted since
-// the file was written, and that the directory is not a copy. A missing file has no doubts. read also initializes f.
-func (f *doubtsFile) read(
-	dir *directory, fileID func(string) (string, error),
-) (doubts map[protocol.TopicPartition]replicastatus.Doubt, sameBoot bool, err error) {
+// fileContent is what doubtsFile.read has found.
+type fileContent struct {
+	logs map[protocol.TopicPartition]Evidence
+	// sameBoot means that the lock file's id shows that the host has not rebooted since the file was written, and that the
+	// directory is not a copy.
+	sameBoot    bool
+	directories int // 0 if the file does not say
+}
+
+// read returns the content of the file. A missing file has no doubts. read also initializes f. directories is the number of the
+// broker's log directories.
+func (f *doubtsFile) read(dir *directory, fileID func(string) (string, error), directories int) (fileContent, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.ownLockID = lockID(dir, fileID)
 	data, err := vfs.ReadFile(dir.fs, dir.join(doubtsFileName), maxCheckpointBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, false, nil
+		return fileContent{}, nil
 	}
 	if err != nil {
-		return nil, false, err
+		return fileContent{}, err
 	}
 	var saved savedDoubts
 	if err := json.Unmarshal(data, &saved); err != nil {
-		return nil, false, fmt.Errorf("%w: %w", errDoubtsFile, err)
+		return fileContent{}, fmt.Errorf("%w: %w", errDoubtsFile, err)
 	}
 	if saved.Version != doubtsFileVersion {
-		return nil, false, fmt.Errorf("%w: it has version %d", errDoubtsFile, saved.Version)
+		return fileContent{}, fmt.Errorf("%w: it has version %d", errDoubtsFile, saved.Version)
 	}
-	doubts = map[protocol.TopicPartition]replicastatus.Doubt{}
-	for doubt, topics := range saved.byDoubt() {
+	logs := saved.evidence()
+	sameLock := saved.Lock == f.ownLockID
+	// A process starts without doubts. If the file has none either, and says the same about the directory, it need not be written
+	// until a doubt arises.
+	f.contentIsKnown = sameLock && len(logs) == 0 && saved.Format == storedFormat && saved.Directories == directories
+	sameBoot := sameLock && f.ownLockID != "" // two unknown ids prove nothing
+	return fileContent{logs: logs, sameBoot: sameBoot, directories: saved.Directories}, nil
+}
+
+// evidence returns the saved doubts. A file from before format 15 has no limits, so a proven loss then has no bound.
+func (s *savedDoubts) evidence() map[protocol.TopicPartition]Evidence {
+	logs := map[protocol.TopicPartition]Evidence{}
+	for doubt, topics := range s.byDoubt() {
 		for topic, partitions := range topics {
 			for _, partition := range partitions {
+				limit, hasLimit := s.Limits[topic][partition]
+				if !hasLimit && doubt.Proven() {
+					limit = replicastatus.NoLimit
+				}
 				tp := protocol.TopicPartition{Topic: topic, Partition: partition}
-				doubts[tp] = max(doubts[tp], doubt) // a higher value is a stronger doubt
+				logs[tp] = logs[tp].merge(Evidence{Doubt: doubt, AfterReboot: doubt == replicastatus.Rebooted, Limit: limit})
 			}
 		}
 	}
-	sameLock := saved.Lock == f.ownLockID
-	// A process starts without doubts. If the file has none either, and names the same lock, it need not be written until a doubt arises.
-	f.contentIsKnown = sameLock && len(doubts) == 0 && saved.Format == storedFormat
-	sameBoot = sameLock && f.ownLockID != "" // two unknown ids prove nothing
-	return doubts, sameBoot, nil
+	return logs
 }
 
 // lockID returns the id of the directory's lock file, or "" if this system has no such ids.
@@ -108,14 +130,22 @@ func lockID(dir *directory, fileID func(string) (string, error)) string {
 }
 
 // write replaces the file. The caller holds mu.
-func (f *doubtsFile) write(dir *directory, doubts map[protocol.TopicPartition]replicastatus.Doubt) error {
+func (f *doubtsFile) write(dir *directory, logs map[protocol.TopicPartition]Evidence, directories int) error {
 	saved := savedDoubts{
-		Version: doubtsFileVersion, Format: storedFormat, Lock: f.ownLockID,
+		Version: doubtsFileVersion, Format: storedFormat, Lock: f.ownLockID, Directories: directories,
 		Rebooted: map[string][]int32{}, Short: map[string][]int32{}, Missing: map[string][]int32{},
+		Limits: map[string]map[int32]int64{},
 	}
 	byDoubt := saved.byDoubt()
-	for tp, doubt := range doubts {
-		byDoubt[doubt][tp.Topic] = append(byDoubt[doubt][tp.Topic], tp.Partition)
+	for tp, e := range logs {
+		byDoubt[e.Doubt][tp.Topic] = append(byDoubt[e.Doubt][tp.Topic], tp.Partition)
+		if e.Doubt.Proven() && e.AfterReboot {
+			saved.Rebooted[tp.Topic] = append(saved.Rebooted[tp.Topic], tp.Partition)
+		}
+		if saved.Limits[tp.Topic] == nil {
+			saved.Limits[tp.Topic] = map[int32]int64{}
+		}
+		saved.Limits[tp.Topic][tp.Partition] = e.Limit
 	}
 	for _, topics := range byDoubt {
 		for _, partitions := range topics {

@@ -25,9 +25,9 @@ func (s *Store) loadDoubts(l *loader) {
 // doubtsFile.read uses fileID to find out whether the host has rebooted since the file was written.
 func (d *Doubts) load(l *loader, fileID func(path string) (string, error)) {
 	mayHaveLostWrites := map[*directory]bool{}
-	saved := map[protocol.TopicPartition]replicastatus.Doubt{}
+	saved := map[protocol.TopicPartition]Evidence{}
 	for dir := range d.dirs.online() {
-		logs, sameBoot, err := dir.doubtsFile.read(dir, fileID)
+		file, err := dir.doubtsFile.read(dir, fileID, len(d.dirs))
 		if errors.Is(err, errDoubtsFile) {
 			dir.logger.Warn("a file is damaged; the logs in its directory are compared with other replicas before they lead",
 				"file", dir.join(doubtsFileName), "err", err)
@@ -36,28 +36,59 @@ func (d *Doubts) load(l *loader, fileID func(path string) (string, error)) {
 		}
 		// Unsynced records can be lost only if the host has rebooted without a clean stop of the broker. If only the process has
 		// died, the kernel still has all that was written.
-		uncleanReboot := !dir.lastStopClean && !sameBoot
+		uncleanReboot := !dir.lastStopClean && !file.sameBoot
 		mayHaveLostWrites[dir] = uncleanReboot || err != nil // without a readable file, assume the worst
-		for tp, doubt := range logs {
-			saved[tp] = max(saved[tp], doubt)
+		for tp, e := range file.logs {
+			saved[tp] = saved[tp].merge(e)
 		}
+		d.missing.noteDirectory(l, dir, uncleanReboot, file.directories > len(d.dirs))
 	}
 	// Only the open logs get their saved doubts back. The logs of an offline directory are not open, so the next save drops their
 	// doubts from the files of the online directories. The offline directory's file is not rewritten, and keeps them.
 	for _, pl := range l.table.onlineLogs() {
-		d.raise(pl.tp, saved[pl.tp])
-		if mayHaveLostWrites[pl.dir] {
-			d.raise(pl.tp, replicastatus.Rebooted)
-		}
-		if l.isShorterThanSaved(pl) {
-			d.raise(pl.tp, replicastatus.Short)
-		}
+		d.raise(pl.tp, l.examine(pl, saved[pl.tp], mayHaveLostWrites[pl.dir]))
 	}
+	d.missing.findLimits(l, saved)
 }
 
-// isShorterThanSaved reports whether a log ends before an offset that the checkpoint files had for it. It has lost records then.
-func (l *loader) isShorterThanSaved(pl *partitionLog) bool {
-	endsBeforeRecoveryPoint := pl.log.EndOffset() < l.onDisk[pl.dir][recoveryPoints][pl.tp]
-	endsBeforeHighWatermark := pl.log.LostBelow() > 0
-	return endsBeforeRecoveryPoint || endsBeforeHighWatermark
+// examine adds what this start shows about a log to the evidence of earlier starts.
+func (l *loader) examine(pl *partitionLog, earlier Evidence, mayHaveLostWrites bool) Evidence {
+	checkpointed := l.checkpointedEnd(pl.dir, pl.tp)
+	found := Evidence{AfterReboot: mayHaveLostWrites}
+	switch {
+	case pl.log.EndOffset() < checkpointed:
+		found.Doubt = replicastatus.Short
+		found.Limit = boundOfProvenLoss(pl.dir, max(l.limitOf(pl.tp), earlier.Limit), checkpointed)
+	case mayHaveLostWrites:
+		found.Doubt = replicastatus.Rebooted
+		found.Limit = l.limitOf(pl.tp)
+	}
+	if found.Doubt != replicastatus.NoDoubt && l.limits[pl.dir].isDamaged {
+		found.Limit = replicastatus.NoLimit
+	}
+	return earlier.merge(found)
+}
+
+// checkpointedEnd returns the offset that a log has reached according to the checkpoint files.
+func (l *loader) checkpointedEnd(dir *directory, tp protocol.TopicPartition) int64 {
+	return max(l.onDisk[dir][recoveryPoints][tp], l.onDisk[dir][highWatermarks][tp])
+}
+
+// limitOf returns the stored offset limit of a partition, or 0. Two directories have one if the log was moving between them.
+func (l *loader) limitOf(tp protocol.TopicPartition) (limit int64) {
+	for _, saved := range l.limits {
+		limit = max(limit, saved.limits[tp])
+	}
+	return limit
+}
+
+// boundOfProvenLoss returns Evidence.Limit for a log that has lost the records below checkpointed.
+func boundOfProvenLoss(dir *directory, limit, checkpointed int64) int64 {
+	if dir.lastStopClean { // the checkpoints are exact
+		return max(limit, checkpointed)
+	}
+	if limit < checkpointed { // the disk has lost synced records, or Kafka has written the log, so no limit covers the loss
+		return replicastatus.NoLimit
+	}
+	return limit
 }

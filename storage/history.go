@@ -20,7 +20,7 @@ const (
 	SinceFormat14
 )
 
-// storedFormat is the format that this release names in the file of doubts. See docs/design/stored-formats.md.
+// storedFormat is the format that the file of doubts names. Later formats need no sign of their own. See docs/design/stored-formats.md.
 const storedFormat = 14
 
 // History returns the latest history of any online directory.

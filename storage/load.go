@@ -48,6 +48,7 @@ func (s *Store) Load(ctx context.Context, topicConfig func(topic string) *config
 	s.loadDoubts(l)
 	s.Mover.continueMoves() // resumes interrupted moves of partitions between log directories
 	for d := range s.Directories.online() {
+		d.limits.load(l.limits[d])
 		d.loaded.Store(true) // from here on, a truncation or a stop rewrites the checkpoints too
 		// Recovery may have changed the logs' offsets, so rewrite the checkpoints. If the disk is too full for that, the directory
 		// stays online, but nothing is appended until the checkpoints are written.
@@ -70,6 +71,7 @@ type loader struct {
 	configs map[string]*config.Topic // by topic
 
 	onDisk   map[*directory]*checkpointOffsets
+	limits   map[*directory]savedLimits
 	jobs     []*foundDir // the logs to open, in order
 	allBytes int64       // the sum of the jobs' costs; a job's cost is the number of bytes that its recovery must read
 

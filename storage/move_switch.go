@@ -129,6 +129,9 @@ func (m *Move) Complete() error {
 	m.to.checkFlushInterval() // tells the destination's flusher if this log has a short flush.ms
 	m.from.dir.forget(m.from) // removes the old log from the source's checkpoint files
 	err := m.syncNewLog()
+	if err == nil { // until now, a power failure could bring the old log back
+		m.from.dir.limits.remove(m.from)
+	}
 	async.Signal(m.to.dir.checkpointRequest) // asks for an update of the checkpoint files in the background
 	if err != nil {
 		m.abandonOld()

@@ -32,9 +32,10 @@ func (l logOpener) open(
 	o.OldProducerIDBound = l.cfg.OldProducerIDBound
 	o.Logger = d.logger
 	o.OnTruncate = d.checkpointAfterTruncation
-	o.Disk = d               // tells the log whether the disk hangs
-	o.Observer = &d.changes  // learns which logs have work for the periodic tasks
-	o.Space = &d.space       // decides which appends a full disk accepts
+	o.Disk = d              // tells the log whether the disk hangs
+	o.Observer = &d.changes // learns which logs have work for the periodic tasks
+	o.Space = &d.space      // decides which appends a full disk accepts
+	o.Limits = &d.limits
 	o.Aside = asideWriter{d} // saves the committed records that a truncation removes
 	return commitlog.Open(o)
 }
@@ -47,6 +48,9 @@ func (l logOpener) create(
 ) (*partitionLog, error) {
 	// The checkpoint files may still have the offsets of an earlier partition of this name. They must not be applied to the new one.
 	if err := d.checkpoints.removeStale(tp); err != nil {
+		return nil, err
+	}
+	if err := d.limits.removeStale(tp); err != nil {
 		return nil, err
 	}
 	o.CleanedOffset = noEntry // the log was never compacted

@@ -126,6 +126,9 @@ func (d *directory) writeLastCheckpoints() error {
 		if err := d.checkpoints.update(recoveryPoints, logStarts, cleanerOffsets); err != nil {
 			return err
 		}
+		if err := d.removeLimits(); err != nil { // all logs are synced
+			return err
+		}
 	}
 	if !d.lastStopClean && !d.loaded.Load() {
 		return nil // the previous stop was not clean, and the logs that were not loaded still need recovery

@@ -26,7 +26,7 @@ import (
 // which are the first group of fields. A part does not know the Store: Open hands it what it needs,
 // such as the directories and the table of open logs. Start and Stop run the parts' background work.
 //
-// Locks are taken in this order: a log's lock, checkpoints.mu, logTable.mu.
+// Locks are taken in this order: a log's lock, checkpoints.mu or offsetLimits.mu, logTable.mu.
 // Placement.mu also comes before logTable.mu.
 type Store struct {
 	Directories Directories // their state, their identity, and small files of the broker
@@ -82,6 +82,9 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 	s.opener = logOpener{cfg: &s.cfg, files: files}
 	s.Placement = Placement{dirs: dirs, table: table, preferred: map[protocol.TopicPartition]string{}}
 	s.Doubts = Doubts{dirs: dirs}
+	for _, d := range dirs {
+		d.limits.doubts = &s.Doubts
+	}
 	s.Mover = Mover{dirs: dirs, table: table, opener: s.opener}
 	s.Monitor = Monitor{dirs: dirs, table: table, failed: failed, stallTimeout: cfg.StallTimeout}
 	s.cleaner = s.newCleaner()
@@ -169,6 +172,7 @@ func (s *Store) Start(ctx context.Context) error {
 	for d := range s.Directories.online() {
 		d.running.Go(func() { s.newMaintenance(d).run(background) })
 		d.running.Go(func() { s.newFlusher(d).run(background) })
+		d.running.Go(func() { d.limits.run(background) })
 	}
 	return s.cleaner.Start(ctx)
 }

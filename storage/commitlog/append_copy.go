@@ -25,7 +25,7 @@ func (a *appender) appendCopy(r *Range, c *Copy) (copied int, err error) {
 	if err := a.checkSpace(Ordinary, r.Len); err != nil { // Ordinary: a copy gets no priority on a full disk
 		return 0, err
 	}
-	a.emptyAndUntouched = false                // the log is no longer as it was loaded
+	a.flusher.emptyAndUntouched = false        // the log is no longer as it was loaded
 	if err := a.metadata.write(); err != nil { // the files with the topic id and the leader epochs, if they are outdated
 		return 0, a.status.failUnlessFull("writing the metadata", err)
 	}

@@ -21,9 +21,8 @@ type appender struct {
 	metadata  *Metadata // the topic id and the leader epochs
 	producers *Producers
 	flusher   *Flusher
+	limit     *Limit
 	space     Space // hands out the space that is held in reserve for a full disk
-
-	emptyAndUntouched bool // the log was empty when it was loaded and has not changed since, so Close has nothing to sync
 }
 
 // checkSpace returns an error if the disk is too full for an append. p says how much of the reserve the append is allowed to use.
@@ -44,7 +43,7 @@ func (a *appender) write(batches []byte, span batchRange, p Priority) (AppendInf
 	if err := a.dir.cache.awaitDescriptors(); err != nil { // waits while too many files are in use
 		return AppendInfo{}, a.status.storageError("append", err)
 	}
-	a.emptyAndUntouched = false
+	a.flusher.emptyAndUntouched = false
 	if err := a.metadata.write(); err != nil { // writes only the files that are outdated
 		return AppendInfo{}, a.status.failUnlessFull("writing the metadata", err)
 	}
@@ -56,12 +55,14 @@ func (a *appender) write(batches []byte, span batchRange, p Priority) (AppendInf
 	if err := a.writeToFile(s, batches, position, p); err != nil {
 		return AppendInfo{}, err
 	}
-	if err := a.updateState(s, batches, position); err != nil {
+	records, err := a.updateState(s, batches, position)
+	if err != nil {
 		return AppendInfo{}, err
 	}
 	// These two stores make the batches visible to readers.
 	s.size.Store(position + int64(len(batches)))
 	a.offsets.end.Store(span.last + 1)
+	a.limit.noteAppend(records, span.last+1)
 	return AppendInfo{
 		FirstOffset:    span.first,
 		LastOffset:     span.last,
@@ -99,8 +100,8 @@ func (a *appender) writeToFile(s *segment, batches []byte, position int64, p Pri
 }
 
 // updateState updates indexes, leader epochs, producers and tail after batches were written at
-// position. If it fails, the log has failed, because the content of the files is unknown.
-func (a *appender) updateState(s *segment, batches []byte, position int64) error {
+// position. It returns the number of their records. If it fails, the log has failed, because the content of the files is unknown.
+func (a *appender) updateState(s *segment, batches []byte, position int64) (records int64, err error) {
 	cfg := a.cfg.Load()
 	s.synced = false
 	if position == 0 {
@@ -110,23 +111,25 @@ func (a *appender) updateState(s *segment, batches []byte, position int64) error
 	for rest := batches; len(rest) > 0; {
 		h, b, next, err := splitBatch(rest)
 		if err != nil {
-			return a.status.fail("append", err) // not reached: the batches were checked
+			return 0, a.status.fail("append", err) // not reached: the batches were checked
 		}
 		h.position = position
 		if err := s.addToIndexes(h, cfg.IndexIntervalBytes); err != nil {
-			return a.status.fail("writing an index", err)
+			return 0, a.status.fail("writing an index", err)
 		}
 		if h.magic < 2 { // the old formats have no leader epochs, and Kafka then also drops the known ones
+			records++
 			if err := a.metadata.clearEpochsOrFail(); err != nil {
-				return err
+				return 0, err
 			}
 		} else {
 			if err := a.metadata.recordEpochOfBatch(h.epoch, h.base); err != nil {
-				return err
+				return 0, err
 			}
 			batch := record.Batch(b)
+			records += int64(batch.Count())
 			if err := a.producers.update(s, batch); err != nil {
-				return a.status.fail("writing the transaction index", err)
+				return 0, a.status.fail("writing the transaction index", err)
 			}
 			transactional = transactional || batch.IsTransactional()
 		}
@@ -137,7 +140,7 @@ func (a *appender) updateState(s *segment, batches []byte, position int64) error
 	if transactional {
 		a.producers.updateFirstUnstable() // a transaction may have begun or ended, which can move the last stable offset
 	}
-	return nil
+	return records, nil
 }
 
 // fits reports whether an offset can be stored relative to a segment's base offset.

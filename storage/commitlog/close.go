@@ -54,7 +54,7 @@ func (l *Log) Finish() (unsynced bool, err error) {
 	if s.indexes().txns.hasUnwritten() { // writing these entries may create the file of the transaction index
 		l.dir.changed = true // the directory then needs an fsync
 	}
-	if l.appender.emptyAndUntouched {
+	if l.Flusher.emptyAndUntouched {
 		err = l.finishWithoutSync(s)
 	} else {
 		err = l.writeFinalFiles(s)

@@ -26,7 +26,7 @@
 // # Parts
 //
 // A [Log] appends, truncates, closes and reports its offsets. Its parts do the rest: [Reader],
-// [Metadata], [Producers], [Flusher], [Tier], [Retention] and [Compactor]. [Open] loads a log and
+// [Metadata], [Producers], [Flusher], [Limit], [Tier], [Retention] and [Compactor]. [Open] loads a log and
 // recovers it after a crash. A [Copy] moves it to another directory while it is in use. All logs
 // of a broker share one [FileCache].
 //
@@ -42,5 +42,6 @@
 // When an append returns, its data is in the kernel's page cache: killing the process loses
 // nothing. [Flusher.Sync] makes it survive a power loss; flush.messages=1 does so before each
 // acknowledgement. Appends that wait at the same time share one fsync. The recovery point is the offset
-// below which everything is durable, including indexes. Recovery after a crash starts there.
+// below which everything is durable, including indexes. Recovery after a crash starts there. The offsets of records that
+// a power loss has taken are not used again; see [Limit] and [Log.AppendGap].
 package commitlog

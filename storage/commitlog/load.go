@@ -174,8 +174,9 @@ func (ld *loader) initPartsAtLogEnd() error {
 	}
 	l.Metadata.truncateStart(l.StartOffset())
 	l.Flusher.load(isClean, o.RecoveryPoint)
-	l.appender.emptyAndUntouched = end == 0 && !ld.recoveredOrReplaced // an empty, durable log needs no sync at Close
-	l.offsets.setHighWatermark(o.HighWatermark)
+	l.Flusher.emptyAndUntouched = end == 0 && !ld.recoveredOrReplaced // an empty, durable log needs no sync at Close
+	committed := l.offsets.setHighWatermark(o.HighWatermark)
+	l.Limit().Set(committed, 0) // the checkpoint of the high watermark covers these offsets, even if nothing shows that they are synced
 	if o.CleanedOffset > end {
 		l.Compactor.cleaned.Store(notCleaned) // the log has lost a part of what was compacted, so compaction starts over
 	}

@@ -92,6 +92,7 @@ func newLog(o Options) *Log {
 		metadata:  metadata,
 		producers: producers,
 		flusher:   flusher,
+		limit:     &Limit{core: c, flusher: flusher, store: o.Limits},
 		space:     cmp.Or[Space](o.Space, unknownSpace{}),
 	}
 	l.Tier = Tier{core: c, metadata: metadata, producers: producers, flusher: flusher, appender: &l.appender}
@@ -116,6 +117,10 @@ func newLog(o Options) *Log {
 
 // Partition returns the partition whose records the log has.
 func (l *Log) Partition() protocol.TopicPartition { return l.status.partition }
+
+// Limit returns the part that knows which offsets may be acknowledged. It lies outside of the Log, which would otherwise need the
+// allocator's next size class.
+func (l *Log) Limit() *Limit { return l.appender.limit }
 
 // Disk returns the state of the log directory that contains the log.
 func (l *Log) Disk() Disk { return l.disk }

@@ -431,7 +431,7 @@ func (m *model) closeAndOpen() {
 	defer m.copied.enter(true)
 	// A log that never had a record is closed without a sync. After a power loss, its indexes may have their full
 	// size again, which does no harm. Closing such a log once more leaves its files as they are.
-	untouched := m.log.appender.emptyAndUntouched && m.log.segments.active().synced
+	untouched := m.log.Flusher.emptyAndUntouched && m.log.segments.active().synced
 	err := m.log.Close(context.Background())
 	m.note("close")
 	for m.noRoom(err) {

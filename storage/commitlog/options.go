@@ -55,6 +55,8 @@ type Options struct {
 	OnTruncate func(protocol.TopicPartition) error
 	// Space decides which appends go on when the disk is full. Optional.
 	Space Space
+	// Limits stores the offset limit. Without it, all offsets may be acknowledged.
+	Limits LimitStore
 	// Aside saves, for the operator, the committed records that [Log.SetAsideAndTruncateTo] removes. Optional.
 	Aside Aside
 	// Disk describes the state of the log directory. Optional.

@@ -20,6 +20,9 @@ type Flusher struct {
 	// with mu held.
 	recoveryPoint  atomic.Int64
 	sealedUnsynced atomic.Bool // some sealed segment, which takes no more appends, is not durable yet
+	// emptyAndUntouched means that the log was empty when it was loaded and has not changed since, so Close has nothing to sync.
+	// It is guarded by mu.
+	emptyAndUntouched bool
 	// commitSwitch is set only in a log that has just replaced another one, in a move to another log directory (Copy.Finish). The
 	// function records the switch on disk, so that this log is loaded after a crash, and not the old one. Each Sync calls it until it
 	// has succeeded once, and fails if it fails. It is called and removed with syncMu held.

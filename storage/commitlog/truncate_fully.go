@@ -25,7 +25,7 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 // created, so that a crash never leaves both.
 func (t truncation) emptyAndStartAt(offset int64) error {
 	l := t.log
-	l.appender.emptyAndUntouched = false // this flag lets Close skip the sync of an untouched log, but now the files change
+	l.Flusher.emptyAndUntouched = false // this flag lets Close skip the sync of an untouched log, but now the files change
 	list := l.segments.list()
 	l.Compactor.onEmptied()
 	l.offsets.reset(offset) // first, so that no reader looks for data that is being removed

@@ -1,0 +1,58 @@
+package storage
+
+import (
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+)
+
+// missingLogs is what the broker's start has shown about logs that are not here. Only the controller knows which logs should be.
+// It does not change after the start.
+type missingLogs struct {
+	// mayLackDisk means that a log directory is new, has left log.dirs, or has lost its limits. Any log may have been there.
+	mayLackDisk bool
+	afterReboot bool
+	// limits has Evidence.Limit for the logs of which a file has a trace. If all disks are here, any other log was never
+	// created, or had acknowledged nothing.
+	limits map[protocol.TopicPartition]int64
+}
+
+// noteDirectory must be called before the directory's doubts are saved. hadMore means that the last process had more directories.
+func (m *missingLogs) noteDirectory(l *loader, dir *directory, uncleanReboot, hadMore bool) {
+	history, err := dir.history()
+	mayBeNew := err != nil || history == NeverLoaded
+	m.mayLackDisk = m.mayLackDisk || mayBeNew || hadMore || l.limits[dir].isDamaged
+	m.afterReboot = m.afterReboot || uncleanReboot
+}
+
+// findLimits looks for the traces of missing logs. saved has the doubts of earlier starts.
+func (m *missingLogs) findLimits(l *loader, saved map[protocol.TopicPartition]Evidence) {
+	m.limits = map[protocol.TopicPartition]int64{}
+	note := func(tp protocol.TopicPartition, limit int64) {
+		if l.table.get(tp) == nil {
+			m.limits[tp] = max(m.limits[tp], limit)
+		}
+	}
+	for tp, e := range saved {
+		note(tp, e.Limit)
+	}
+	for dir, offsets := range l.onDisk {
+		if !dir.online() {
+			continue
+		}
+		for tp, limit := range l.limits[dir].limits {
+			note(tp, limit)
+		}
+		for tp := range offsets[highWatermarks] {
+			limit := max(l.limitOf(tp), saved[tp].Limit)
+			note(tp, boundOfProvenLoss(dir, limit, l.checkpointedEnd(dir, tp)))
+		}
+	}
+}
+
+func (m *missingLogs) evidence(tp protocol.TopicPartition) Evidence {
+	limit, hasTrace := m.limits[tp]
+	if m.mayLackDisk && !hasTrace {
+		return Evidence{Doubt: replicastatus.Missing, Limit: replicastatus.NoLimit}
+	}
+	return Evidence{Doubt: replicastatus.Missing, AfterReboot: m.afterReboot, Limit: limit}
+}
