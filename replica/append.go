@@ -115,6 +115,11 @@ func (p *Partition) appendValidated(b record.Batch, appendTime int64, cfg *confi
 	if err := p.flush(written.role, cfg, info.LastOffset+1, req.Acks); err != nil {
 		return AppendResult{}, err
 	}
+	if !req.DefersCover {
+		if err := p.awaitCover(written.role, info.LastOffset+1); err != nil {
+			return AppendResult{}, err
+		}
+	}
 	result := AppendResult{
 		BaseOffset:   info.FirstOffset,
 		LastOffset:   info.LastOffset,
@@ -227,7 +232,12 @@ func (p *Partition) flush(r *role, cfg *config.Topic, upTo int64, acks int16) er
 	if err := log.Flusher.Sync(upTo); err != nil {
 		return p.roleState.translateLogError(err)
 	}
-	if !p.roleState.Load().hasLedSince(r.leaderEpoch) { // the leadership may have ended during the fsync
+	return p.afterDiskWait(r)
+}
+
+// afterDiskWait commits what an append in the role r has waited for. It fails if the leadership has ended meanwhile.
+func (p *Partition) afterDiskWait(r *role) error {
+	if !p.roleState.Load().hasLedSince(r.leaderEpoch) {
 		return fmt.Errorf("append to %v: leader epoch %d has ended: %w", p.tp, r.leaderEpoch, kerr.NotLeaderForPartition)
 	}
 	p.Committer.updateHighWatermark()

@@ -21,6 +21,9 @@ type AppendRequest struct {
 	// RetryExpected means that the producer will send an earlier batch again. This batch is then
 	// refused if it would be the producer's first batch in the log. Otherwise it would overtake the earlier batch.
 	RetryExpected bool
+	// DefersCover lets the append return before its offsets are covered (cover.go), so that the appends to many partitions share
+	// one write. The high watermark waits in any case. With acks=1, the caller must check Committer.IsCovered.
+	DefersCover bool
 
 	// endsTransaction, if set, reports whether a batch ends a transaction. Such a batch is written even to a full disk.
 	endsTransaction func(record.Batch) bool

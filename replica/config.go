@@ -7,6 +7,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/security/quota"
 )
 
@@ -52,6 +53,10 @@ type Config struct {
 	// RemoteReader reads the records that only tiered storage has. It is nil without tiering.
 	RemoteReader RemoteReader
 	Restore      RestoreGuard // protects logs after the metadata was restored from a backup; optional
+	// RestoreLiesBetween reports whether the metadata was restored between two leader epochs. It must return at once. Optional.
+	RestoreLiesBetween func(recordEpoch, leaderEpoch int32) bool
+	// RecordLosses durably stores reports about lost records. It may block, and may get the same loss again. Optional.
+	RecordLosses func(context.Context, []replicastatus.Loss) error
 	Logger       *slog.Logger // nil discards all messages
 }
 
@@ -60,6 +65,12 @@ func (cfg *Config) setDefaults() {
 	cfg.Sizes = cfg.Sizes.withDefaults()
 	if cfg.MoveRate == nil {
 		cfg.MoveRate = unlimited()
+	}
+	if cfg.RestoreLiesBetween == nil {
+		cfg.RestoreLiesBetween = func(int32, int32) bool { return false }
+	}
+	if cfg.RecordLosses == nil {
+		cfg.RecordLosses = func(context.Context, []replicastatus.Loss) error { return nil }
 	}
 	if cfg.ResendRoles == nil {
 		cfg.ResendRoles = func() {}

@@ -35,7 +35,7 @@ func (d doubts) clear(log *commitlog.Log) {
 	d.store.Doubts.Clear(log.Partition())
 }
 
-// acceptAsLeader ends the doubt about a log that is about to lead. If the log is known to have lost records, it logs a warning.
+// acceptAsLeader ends the doubt about a log that is about to lead without a gap. If the log is known to have lost records, it logs a warning.
 func (d doubts) acceptAsLeader(log *commitlog.Log, logger *slog.Logger) {
 	doubt := d.of(log)
 	end := log.EndOffset()
@@ -57,12 +57,15 @@ func (d doubts) acceptAsLeader(log *commitlog.Log, logger *slog.Logger) {
 func (d doubts) describe(log *commitlog.Log) logend.Log {
 	end := log.EndOffset()
 	committedHere := min(log.CommittedOffset(), end)
+	evidence := d.store.Doubts.Evidence(log.Partition())
 	described := logend.Log{
 		// Take the epoch of the last record. The log's latest epoch can be later, if its leader has appended nothing.
 		End:   logend.End{Epoch: log.Metadata.EpochAt(end - 1), Offset: end},
 		Doubt: d.of(log),
 		// The highest high watermark that this replica knows. It is beyond the end only if committed records are lost.
-		Committed: max(committedHere, log.LostBelow()),
+		Committed:   max(committedHere, log.LostBelow()),
+		Limit:       max(evidence.Limit, log.LostBelow()),
+		AfterReboot: evidence.AfterReboot,
 	}
 	for epoch, offset := range log.Metadata.EpochsBelow(end, logend.MaxEpochs) {
 		described.Epochs = append(described.Epochs, logend.EpochStart{Epoch: epoch, Offset: offset})

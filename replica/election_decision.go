@@ -7,17 +7,18 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
 // This broker was elected for partitions whose logs are in doubt: they may have lost records. It has asked the other replicas
 // where their logs end. This file passes the answers to election.Choose, and acts on its decision.
 
-// decide lets this broker lead where it can. It returns the partitions that must go on waiting, and those that have a better
+// decide returns the partitions that this broker can lead, those that must go on waiting, and those that have a better
 // leader. responses says where the logs of the other replicas end.
 func (e *elections) decide(
 	pending map[*Partition]*electionState, view *cluster.Snapshot, responses logEndResponses,
-) (waiting map[*Partition]replicastatus.Wait, successions []succession) {
+) (accepted []acceptance, waiting map[*Partition]replicastatus.Wait, successions []succession) {
 	waiting = map[*Partition]replicastatus.Wait{}
 	for p, state := range pending {
 		r := state.role
@@ -30,15 +31,27 @@ func (e *elections) decide(
 		case !d.Decided:
 			waiting[p] = e.trackWait(p, facts, d)
 		case d.State.Leader != e.shared.broker: // another replica is the better leader
-			successions = append(successions, succession{partition: p, elected: state, decision: d, logs: facts.Logs})
+			s := succession{partition: p, elected: state, decision: d, logs: facts.Logs}
+			if !election.KnowsGap(facts, d.State.Leader) {
+				s.gapEnd = gapAfter(d, facts, r.log).To
+			}
+			successions = append(successions, s)
 		case state.hasProposed: // this broker could lead, but has already proposed another replica to the controller
 			e.decline(p, r)
 		default:
 			e.warnIfReplicasAbsent(p, d)
-			e.becomeLeader(p, r, d)
+			accepted = append(accepted, acceptance{partition: p, role: r, confirmed: d.Confirmed, gap: gapAfter(d, facts, r.log)})
 		}
 	}
-	return waiting, successions
+	return accepted, waiting, successions
+}
+
+// gapAfter returns the gap that the leader of a decision must append. log is this broker's replica.
+func gapAfter(d election.Decision, facts election.Partition, log *commitlog.Log) election.Gap {
+	if d.Confirmed || !takesGap(log) {
+		return election.Gap{}
+	}
+	return election.FindGap(facts, d.State.Leader)
 }
 
 // collectFacts returns what this broker knows about a partition in which it was elected.
@@ -83,7 +96,9 @@ func (e *elections) warnIfReplicasAbsent(p *Partition, d election.Decision) {
 }
 
 // becomeLeader makes this broker the leader that it was elected to be. It does nothing if the partition has a newer role by now.
-func (e *elections) becomeLeader(p *Partition, elected *role, d election.Decision) {
+// It reports whether the role has changed. Several goroutines may call it for different partitions.
+func (e *elections) becomeLeader(a acceptance) bool {
+	p, elected := a.partition, a.role
 	defer e.events.deliver() // notifies the subscribers of role changes, after changeMu is released
 	p.roleState.changeMu.Lock()
 	defer p.roleState.changeMu.Unlock()
@@ -91,7 +106,12 @@ func (e *elections) becomeLeader(p *Partition, elected *role, d election.Decisio
 		if current != elected {
 			return nil, nil // keep the newer role
 		}
-		if d.Confirmed { // an intact replica has shown that this log lacks no committed record
+		if a.gap.Exists() {
+			if err := e.appendGap(a); err != nil {
+				return nil, err // the election stays pending, unless the log directory has failed
+			}
+		}
+		if a.confirmed || a.gap.Exists() {
 			e.shared.doubts.clear(elected.log)
 		} else {
 			e.shared.doubts.acceptAsLeader(elected.log, e.logger) // also ends the doubt, but logs what is lost
@@ -99,13 +119,18 @@ func (e *elections) becomeLeader(p *Partition, elected *role, d election.Decisio
 		change := elected.pendingElection // the controller's RoleChange
 		leaderRole := *elected            // a copy, because roles are immutable
 		leaderRole.pendingElection = nil
+		leaderRole.pendingGap = nil
 		return leaderRole.lead(elected, change, e.logger)
 	})
-	if err != nil {
+	if err != nil && e.errorLogLimit.Allow() {
 		e.logger.Error("cannot lead a partition", "partition", p.tp.String(), "err", err)
 	}
-	if next != nil {
-		e.events.announce(p.tp, next)
-		e.mustAskForRoles = true // the controller has got electionError for this role, and must learn that the broker leads now
+	if next == nil {
+		return false
 	}
+	if elected.pendingElection.Recovering {
+		p.tracker.reportRecovered()
+	}
+	e.events.announce(p.tp, next)
+	return true
 }

@@ -34,15 +34,18 @@ import (
 // One goroutine, the method run, asks and decides in "rounds". mu guards the maps; no other lock is taken while it is held. A
 // broker that has no connections to other brokers (Config.Peers) has a nil *elections.
 type elections struct {
-	shared          *shared // what all partitions share, such as this broker's id and its view of the cluster
-	table           *table  // the partitions on this broker
-	events          *events // notifies the subscribers of role changes
-	peers           Peers
-	askForRoles     func()        // asks the controller to send all roles of this broker again
-	waitLimit       time.Duration // gracchus.leader.election.wait.ms
-	logger          *slog.Logger
-	waits           waits          // the partitions that were waiting after the last round
-	declineLogLimit loglimit.Limit // limits log lines, because a broker with a new disk can decline thousands of elections
+	shared             *shared // what all partitions share, such as this broker's id and its view of the cluster
+	table              *table  // the partitions on this broker
+	events             *events // notifies the subscribers of role changes
+	peers              Peers
+	askForRoles        func() // asks the controller to send all roles of this broker again
+	recordLosses       func(context.Context, []replicastatus.Loss) error
+	restoreLiesBetween func(recordEpoch, leaderEpoch int32) bool
+	waitLimit          time.Duration // gracchus.leader.election.wait.ms
+	logger             *slog.Logger
+	waits              waits          // the partitions that were waiting after the last round
+	errorLogLimit      loglimit.Limit // limits the errors that each round repeats
+	declineLogLimit    loglimit.Limit // limits log lines, because a broker with a new disk can decline thousands of elections
 	// mustAskForRoles makes the round end with askForRoles. It is set when an election has a new error code to report, and when a
 	// replica that has declined needs its role as a follower. Only the method run uses this field.
 	mustAskForRoles bool
@@ -70,17 +73,19 @@ const (
 
 func newElections(cfg Config, s *shared, table *table, events *events) *elections {
 	return &elections{
-		shared:        s,
-		table:         table,
-		events:        events,
-		peers:         cfg.Peers,
-		askForRoles:   cfg.ResendRoles,
-		waitLimit:     cfg.Replication.ElectionWait,
-		logger:        cfg.Logger,
-		waits:         waits{logger: cfg.Logger},
-		pending:       map[*Partition]*electionState{},
-		offlineEpochs: map[*Partition]int32{},
-		wakeup:        make(chan struct{}, 1),
+		shared:             s,
+		table:              table,
+		events:             events,
+		peers:              cfg.Peers,
+		askForRoles:        cfg.ResendRoles,
+		recordLosses:       cfg.RecordLosses,
+		restoreLiesBetween: cfg.RestoreLiesBetween,
+		waitLimit:          cfg.Replication.ElectionWait,
+		logger:             cfg.Logger,
+		waits:              waits{logger: cfg.Logger},
+		pending:            map[*Partition]*electionState{},
+		offlineEpochs:      map[*Partition]int32{},
+		wakeup:             make(chan struct{}, 1),
 	}
 }
 
@@ -128,13 +133,16 @@ func (e *elections) run(ctx context.Context) {
 // nothing is left to do.
 func (e *elections) round(ctx context.Context) time.Duration {
 	pending := e.stillPending()
+	e.leadWithoutAsking(ctx, pending)
 	responses := e.askReplicas(ctx, pending)
 	if ctx.Err() != nil {
 		return 0
 	}
 	view := e.shared.view.Snapshot()
 	e.removeSettled(view) // forgets the declined elections to which the controller has reacted
-	waiting, successions := e.decide(pending, view, responses)
+	accepted, waiting, successions := e.decide(pending, view, responses)
+	e.leadAll(ctx, accepted)
+	successions = e.informSuccessors(ctx, successions)
 	e.proposeSuccessors(ctx, successions)    // and declines the elections whose proposal is accepted
 	e.waits.replace(waiting, e.shared.alive) // for reports and the log
 	if e.mustAskForRoles {
@@ -201,6 +209,9 @@ func (e *elections) askReplicas(ctx context.Context, pending map[*Partition]*ele
 func (r *role) electionError(tp protocol.TopicPartition) error {
 	if r.declined {
 		return fmt.Errorf("%v: %w", tp, ErrDeclined)
+	}
+	if r.pendingGap != nil {
+		return fmt.Errorf("%v: %w", tp, errGapPending)
 	}
 	return fmt.Errorf("%v may have lost records, and this broker asks the other replicas first: %w", tp, kerr.LeaderNotAvailable)
 }

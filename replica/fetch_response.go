@@ -149,7 +149,7 @@ func (f *fetcher) handleResult(fp *fetchedPartition, err error) {
 		if fp.partition.copier.failing.Load() { // the load avoids a write in the common case
 			fp.partition.copier.failing.Store(false)
 		}
-		if fp.role.unsynced() { // flush.messages requires an fsync
+		if fp.role.unsynced() || fp.role.needsCover() {
 			f.unsynced = append(f.unsynced, fp)
 		}
 		if fp.role.position() != fp.sentPosition {
@@ -185,15 +185,14 @@ func (f *fetcher) saveStarts() {
 	f.startMoved = f.startMoved[:0]
 }
 
-// sync runs the fsyncs that flush.messages requires, for several partitions in parallel.
+// sync runs the fsyncs that flush.messages requires, and waits for the offset limits (cover.go), for several partitions in parallel.
 func (f *fetcher) sync() {
 	if len(f.unsynced) == 0 {
 		return
 	}
 	errs := make([]error, len(f.unsynced))
 	forEach(len(f.unsynced), f.pool.sizes.Workers, func(i int) {
-		log := f.unsynced[i].role.log
-		errs[i] = log.Flusher.Sync(log.EndOffset())
+		errs[i] = f.unsynced[i].role.makeAcknowledgeable()
 	})
 	for i, fp := range f.unsynced {
 		if errs[i] != nil {

@@ -131,6 +131,7 @@ func (f *fetcher) fetchUntilDone(ctx context.Context) {
 			f.redistribute()
 		}
 		f.applyRoleChanges()
+		f.sync()
 		if len(f.partitions) == 0 {
 			return
 		}

@@ -82,6 +82,9 @@ func (f *fetcher) add(p *Partition, a assignment) {
 			return
 		}
 	}
+	if r.needsCover() { // the first fetch acknowledges all records of the log
+		f.unsynced = append(f.unsynced, fp)
+	}
 	f.addOrQueue(fp)
 }
 

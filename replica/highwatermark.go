@@ -16,6 +16,7 @@ type Committer struct {
 
 	waiters              waiters      // the produces that wait for the high watermark
 	acks                 leaderAcks   // the produces with acks=1 that wait for the followers, as during a planned change of leader
+	uncovered            waiters      // the produces with acks=1 that wait for the offset limit (cover.go)
 	syncRequests         atomic.Int32 // the requests for an fsync that are not fulfilled yet; used by syncer
 	awaitingStableOffset atomic.Bool  // a goroutine of awaitStableOffset runs
 	unsettled            bool         // the periodic checks of ISRs and high watermarks include the partition; guarded by roleState.swapMu
@@ -46,6 +47,9 @@ func (c *Committer) advanceLocked(r *role) (moved bool) {
 	if !leads {
 		return false
 	}
+	if r.needsCover() {
+		c.shared.syncer.request(c)
+	}
 	if !r.enoughInSync() { // below min.insync.replicas, no further records are committed
 		return false
 	}
@@ -75,12 +79,12 @@ func (c *Committer) committableEnd(r *role) int64 {
 }
 
 // localEnd is the end of this leader's log that counts for the high watermark. With
-// flush.messages=1 only synced records count.
+// flush.messages=1 only synced records count, and otherwise only covered ones (cover.go).
 func (r *role) localEnd() int64 {
 	if r.log.Config().FlushMessages <= 1 {
 		return min(r.log.Flusher.SyncedOffset(), r.log.EndOffset())
 	}
-	return r.log.EndOffset()
+	return r.log.Limit().CoveredEnd()
 }
 
 // announce tells the waiting produces that the high watermark has moved, and notifies the watchers of the given changes. If the

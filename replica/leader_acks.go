@@ -76,7 +76,10 @@ func (r *Replicas) ReleaseAcks() {
 	for _, c := range r.shared.unsettled.list() { // "unsettled" are the partitions that this broker leads and that are not idle
 		mayAcknowledge := func(w *waiter) bool {
 			current := c.roleState.Load()
-			return current.leads() && c.AcknowledgeNow(&AppendResult{LeaderEpoch: current.leaderEpoch, LastOffset: w.offset - 1})
+			if !current.leads() || w.offset > current.coveredEnd() {
+				return false
+			}
+			return c.AcknowledgeNow(&AppendResult{LeaderEpoch: current.leaderEpoch, LastOffset: w.offset - 1})
 		}
 		for _, w := range c.acks.waiters.remove(mayAcknowledge) {
 			w.notify(nil)
@@ -91,7 +94,7 @@ func (c *Committer) acknowledgedRecordsAreOn(r *role, replicas ...int32) bool {
 
 // copiedEnd returns the offset below which all in-sync replicas have a leader's records. Replicas that a pending
 // AlterPartition would add to the ISR count too.
-func (r *role) copiedEnd() int64 { return r.endOn(r.maximalISR()) }
+func (r *role) copiedEnd() int64 { return min(r.endOn(r.maximalISR()), r.coveredEnd()) }
 
 // endOn returns the offset below which these in-sync replicas have a leader's records.
 func (r *role) endOn(replicas []int32) int64 {

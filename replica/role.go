@@ -40,6 +40,7 @@ type role struct {
 
 	declined        bool        // it leaves the leadership to another replica
 	pendingElection *RoleChange // the change that has elected it; nil in all other roles
+	pendingGap      *pendingGap // set if it compares nothing, and only has to append a gap
 
 	// For a leader. Otherwise these fields are zero.
 

@@ -117,6 +117,7 @@ func roleWithoutLeader(current *role, log *commitlog.Log) *role {
 	kept.log = log
 	if hadElection { // the controller has given up this election
 		kept.pendingElection = nil
+		kept.pendingGap = nil
 		kept.declined = false
 		kept.leader = -1
 	}
@@ -126,16 +127,25 @@ func roleWithoutLeader(current *role, log *commitlog.Log) *role {
 // prepareLeader completes next as the role of an elected replica.
 func (r *Roles) prepareLeader(c *RoleChange, current, next *role, mirrorTruncation *preparedTruncation) (*role, error) {
 	if r.elections.mustAsk(next.log, c) { // the log may have lost records
-		elected := *c
-		elected.ISR = slices.Clone(c.ISR)
-		next.pendingElection = &elected
-		return next, next.electionError(c.Partition)
+		return next.postponeElection(c)
 	}
-	r.shared.doubts.acceptAsLeader(next.log, r.logger) // the log leads as it is, and any lost records stay lost
+	if gap := r.elections.gapWithoutAsking(next.log, c, current); gap.Exists() {
+		next.pendingGap = newPendingGap(gap)
+		return next.postponeElection(c)
+	}
+	r.shared.doubts.acceptAsLeader(next.log, r.logger)
 	if mirrorTruncation.isDue(current) {
 		return next.truncateAndLead(mirrorTruncation.offset, c, r.logger)
 	}
 	return next.lead(current, c, r.logger)
+}
+
+// postponeElection turns the new role r into that of a pending election. It returns the role, and the error for the controller.
+func (r *role) postponeElection(c *RoleChange) (*role, error) {
+	elected := *c
+	elected.ISR = slices.Clone(c.ISR)
+	r.pendingElection = &elected
+	return r, r.electionError(c.Partition)
 }
 
 // lead turns the new role r, which will replace current, into a leader's role, and returns it. If the log cannot store the new

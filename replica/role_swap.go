@@ -59,7 +59,7 @@ func (p *Partition) beginLeadership(next *role) {
 // resumeAsLeader lets the waiting produces go on under the new leader role r.
 func (p *Partition) resumeAsLeader(r *role) {
 	p.Committer.completeWaiters(r)         // the produces with acks=all
-	p.Committer.completeCopiedProduces()   // the produces with acks=1 that wait for the followers, as during a change of leader
+	p.Committer.completeCoveredProduces()  // the produces with acks=1 that wait, as during a change of leader
 	p.shared.expected.add(&p.roleState, r) // tracks the in-sync followers until their first fetch
 	if r.localEnd() < r.log.EndOffset() {
 		// With flush.messages=1, localEnd is the end of the synced records, and only those can be committed. Request an fsync of the

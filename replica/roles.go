@@ -84,9 +84,18 @@ func (r *Roles) Apply(ctx context.Context, controllerEpoch int32, changes []Role
 	r.handOvers.beforeRoles(ctx, changes) // in a planned move, the next leader first copies the acknowledged records
 
 	configs := r.logs.readConfigsForNewLogs(ctx, changes) // reads ZooKeeper, so take no lock yet
-	// These two run after mu is released.
-	defer r.logs.refreshConfigs(configs) // a configuration may have changed before its new log existed
-	defer r.events.deliver()
+	errs, err = r.applyAll(controllerEpoch, changes, configs)
+	if err == nil {
+		r.awaitGaps(ctx, changes, errs)
+		r.receivedOnce.Do(func() { close(r.received) })
+	}
+	r.events.deliver()
+	r.logs.refreshConfigs(configs) // a configuration may have changed before its new log existed
+	return errs, err
+}
+
+// applyAll is the part of Apply that holds mu.
+func (r *Roles) applyAll(controllerEpoch int32, changes []RoleChange, configs map[string]topicConfig) (errs []error, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err := r.checkController(controllerEpoch); err != nil { // again, because a newer controller may have sent a request meanwhile
@@ -103,7 +112,6 @@ func (r *Roles) Apply(ctx context.Context, controllerEpoch int32, changes []Role
 		timedOut:     func(i int) error { return r.respondDuringHang(&changes[i]) },
 		finishedLate: func(i int, err error) { r.onLateChange(changes[i].Partition, err) },
 	}.run()
-	r.receivedOnce.Do(func() { close(r.received) })
 	return errs, nil
 }
 
@@ -202,7 +210,7 @@ func (r *Roles) startRole(p *Partition, next *role, c *RoleChange) {
 	if next.pendingElection != nil { // this broker was elected, but must first compare its log with the other replicas
 		r.elections.add(p, next)
 	}
-	if c.Recovering {
+	if c.Recovering && next.pendingElection == nil {
 		p.tracker.reportRecovered() // asks the controller to end the state Recovering
 	}
 	r.events.announce(p.tp, next)

@@ -18,6 +18,7 @@ const (
 
 // syncer runs in the background the fsyncs that flush.messages demands of a leader. (A produce with acks=1 syncs the log itself.)
 // With flush.messages=1, the high watermark waits for the fsync, and produces with acks=all wait for the high watermark.
+// The syncer also waits for the offset limit of a log whose records are not covered yet (cover.go).
 // A partition is represented by its Committer, which advances the high watermark.
 //
 // If appends arrive during an fsync, the partition is queued again afterwards, and the next fsync covers all of
@@ -113,6 +114,7 @@ func (s *syncer) stream(q *syncQueue) {
 		}
 		if synced {
 			p.updateHighWatermark()
+			p.completeCoveredProduces()
 		}
 	}
 }
@@ -131,13 +133,13 @@ func (s *syncer) next(q *syncQueue) *Committer {
 	return p
 }
 
-// sync syncs the log of p, and reports whether that has succeeded.
+// sync syncs the log of p or raises its offset limit, and reports whether that has succeeded.
 func (s *syncer) sync(p *Committer) bool {
-	log := p.roleState.Load().log
-	if log == nil {
+	r := p.roleState.Load()
+	if r.log == nil {
 		return false // the partition is gone, and its produces have failed
 	}
-	if err := log.Flusher.Sync(log.EndOffset()); err != nil {
+	if err := r.makeAcknowledgeable(); err != nil {
 		// The log directory goes offline, which fails everything that waits.
 		s.logger.Error("records could not be made durable", "partition", p.roleState.tp.String(), "err", err)
 		return false

@@ -44,13 +44,14 @@ func TestOnlyUnsettledLeadersAreChecked(t *testing.T) {
 func TestFailedChangeOfALogIsCommitted(t *testing.T) {
 	w := newWorld(t)
 	p := w.leads(t0, 0)
+	mustAppend(t, p, produce, batch(t, 0, 1)) // the first append to a log is committed only after its offset limit is stored
 	w.replicas.unsettledLeaders()
 	failure := errors.New("the second batch is refused")
 	err := Leadership{partition: p}.changeLog(&p.roleState.logMu, func(r *role) error {
 		_, err := r.log.AppendAsLeader(batch(t, 0, 2), r.leaderEpoch, record.Coordinator)
 		return cmp.Or(err, failure)
 	})
-	if hw := p.roleState.Load().log.HighWatermark(); !errors.Is(err, failure) || hw != 2 {
-		t.Errorf("the high watermark is %d after the error %v, want 2 after %v", hw, err, failure)
+	if hw := p.roleState.Load().log.HighWatermark(); !errors.Is(err, failure) || hw != 3 {
+		t.Errorf("the high watermark is %d after the error %v, want 3 after %v", hw, err, failure)
 	}
 }

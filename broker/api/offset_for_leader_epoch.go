@@ -36,6 +36,9 @@ func (h *replicaHandlers) offsetForLeaderEpoch(
 		roles:            roleWait{request: r, neededRight: acl.Describe, timeLeft: maxRoleWait},
 		leadership:       leadershipCheck{replicas: h.replicas},
 	}
+	if limits := logend.LimitsIn(req); limits != nil && hasClusterAction && r.ServesBrokers() {
+		call.limitsErr = h.replicas.RaiseLimits(limits)
+	}
 	for i, t := range req.Topics {
 		outTopic := kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
 		for _, asked := range t.Partitions {
@@ -63,6 +66,7 @@ type epochCall struct {
 	sender           *server.Request
 	replicaID        int32
 	hasClusterAction bool
+	limitsErr        error           // why the offset limits in the request could not be stored; see logend.RaiseLimits
 	roles            roleWait        // waits until this broker learns of a new leader epoch; all partitions share its time limit
 	leadership       leadershipCheck // asks the in-sync replicas whether this broker still leads a partition
 }
@@ -84,6 +88,8 @@ func (c *epochCall) answerPartition(
 	var end logend.End
 	var err error
 	switch {
+	case c.limitsErr != nil:
+		err = c.limitsErr
 	case asksForLogEnd:
 		end, err = c.describeLog(tp, out)
 	case asksForHandOver && c.hasClusterAction && c.sender.ServesBrokers(): // only a broker may ask, on a connection for brokers

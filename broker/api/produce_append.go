@@ -78,8 +78,15 @@ func (p *produceCall) produceToPartition(ctx context.Context, topic *cluster.Top
 	out.logStart = result.LogStart
 	// The result is encoded as a success. If the response then waits for the replicas in vain, the error code at codeAt is overwritten.
 	codeAt := p.response.addPartition(out)
-	if p.needsReplicas(part, &result) {
-		p.awaitReplication(part, &result, codeAt)
+	switch {
+	case p.req.acks == replica.AcksAll:
+		p.await(part, (*replica.Committer).NotifyAt, &result, codeAt)
+	case p.req.acks == replica.AcksNone:
+	case p.leaderMayChange(part, &result):
+		// The high watermark would not do, because it stands still while the ISR is smaller than min.insync.replicas.
+		p.await(part, (*replica.Committer).NotifyCopied, &result, codeAt)
+	case !part.Committer.IsCovered(&result):
+		p.await(part, (*replica.Committer).NotifyCovered, &result, codeAt)
 	}
 }
 
@@ -114,28 +121,25 @@ func (p *produceCall) batch() sentBatch {
 	return sentBatch{connection: p.sender.Connection(), topic: p.req.topic, partition: p.req.partition, records: p.req.records}
 }
 
-// needsReplicas reports whether the response waits for the in-sync replicas. With acks=1 it waits only if another broker might
-// lead the partition already (unconfirmed), or is about to (AcknowledgeNow returns false). That broker could lack the batch.
-func (p *produceCall) needsReplicas(part *replica.Partition, result *replica.AppendResult) bool {
-	if p.req.acks != replica.AcksLeader {
-		return p.req.acks == replica.AcksAll
-	}
+// leaderMayChange reports whether another broker might lead the partition already (unconfirmed), or is about to (AcknowledgeNow
+// returns false). That broker could lack the batch, so even a response with acks=1 waits for the in-sync replicas.
+func (p *produceCall) leaderMayChange(part *replica.Partition, result *replica.AppendResult) bool {
 	if p.unconfirmed != nil && p.unconfirmed() {
 		return true
 	}
 	return !part.Committer.AcknowledgeNow(result)
 }
 
-// awaitReplication makes the response wait until the in-sync replicas have the batch. If they have
-// it already, as in a cluster of one broker, there is no wait.
-func (p *produceCall) awaitReplication(part *replica.Partition, result *replica.AppendResult, codeAt int) {
+// await makes the response wait until notify reports the batch. If the batch is committed
+// already, as in a cluster of one broker, there is no wait.
+func (p *produceCall) await(part *replica.Partition, notify notifyFunc, result *replica.AppendResult, codeAt int) {
 	if isCommitted(part, result) {
 		return // the common case does not allocate
 	}
 	if p.wait == nil {
-		p.wait = &produceWait{codes: p.codes, view: p.view, version: p.req.version, acks: p.req.acks}
+		p.wait = &produceWait{codes: p.codes, view: p.view, version: p.req.version}
 	}
-	waits := p.wait.add(part, result.LastOffset+1, result.LeaderEpoch, codeAt)
+	waits := p.wait.add(part, notify, result.LastOffset+1, result.LeaderEpoch, codeAt)
 	if !waits && len(p.wait.partitions) == 0 { // the replicas have caught up meanwhile, and no other partition waits
 		p.wait = nil
 	}

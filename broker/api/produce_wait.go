@@ -22,7 +22,6 @@ type produceWait struct {
 	codes   errorCodes // turns errors into error codes
 	view    *cluster.View
 	version int16
-	acks    int16
 
 	mu         sync.Mutex
 	partitions []partitionWait
@@ -42,23 +41,19 @@ type partitionWait struct {
 	cancel    func() bool // ends the wait at the partition
 }
 
-// add makes the response wait until a partition's in-sync replicas reach offset. It does not block. It returns false if
-// the replicas are there already, so that no wait is needed. codeAt is the position of the partition's error code in the response.
-func (w *produceWait) add(p *replica.Partition, offset int64, epoch int32, codeAt int) bool {
+// notifyFunc is replica.Committer.NotifyAt, or a method like it.
+type notifyFunc func(c *replica.Committer, offset int64, epoch int32, notify func(error)) (cancel func() bool, done bool)
+
+// add makes the response wait until notify reports that a partition has reached offset. It does not block. It returns false if
+// the partition is there already, so that no wait is needed. codeAt is the position of the partition's error code in the response.
+func (w *produceWait) add(p *replica.Partition, notify notifyFunc, offset int64, epoch int32, codeAt int) bool {
 	w.mu.Lock()
 	i := len(w.partitions)
 	w.partitions = append(w.partitions, partitionWait{partition: p, codeAt: codeAt})
 	w.left++
 	w.mu.Unlock()
 	// mu is not held while the callback is registered, because the callback takes it.
-	notify := p.Committer.NotifyAt // waits for the high watermark
-	if w.acks == replica.AcksLeader {
-		// A request with acks=1 normally does not wait, and gets here only while the leadership might move to another broker.
-		// It waits until the ISR has copied the records. The high watermark would not do, because it stands still while the
-		// ISR is smaller than min.insync.replicas.
-		notify = p.Committer.NotifyCopied
-	}
-	cancel, done := notify(offset, epoch, func(err error) { w.complete(i, err) })
+	cancel, done := notify(&p.Committer, offset, epoch, func(err error) { w.complete(i, err) })
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if done { // no wait is needed, and the callback is never called, so remove the entry again

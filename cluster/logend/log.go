@@ -27,6 +27,11 @@ type Log struct {
 	// Waited is how long the replica has waited, if its wait has a time limit. If another replica is elected in its place, that one
 	// continues the wait, and does not start it again.
 	Waited time.Duration
+	// Limit bounds the offsets that the log may have lost: all that the replica has acknowledged are below it, or below End. It is
+	// replicastatus.NoLimit if the replica does not know that.
+	Limit int64
+	// AfterReboot means that the replica's host has restarted without a clean stop. That can also explain a stronger Doubt than Rebooted.
+	AfterReboot bool
 }
 
 // EpochStart is a leader epoch and its first offset.
@@ -64,9 +69,12 @@ func Fork(a, b Log) (offset int64, found bool) {
 	return 0, false
 }
 
-// detailsTag is the tagged field of a partition in an OffsetForLeaderEpoch response that has all of a Log but its End.
-// A later release may append to it.
-const detailsTag = 10_000
+// These tagged fields of a partition in an OffsetForLeaderEpoch response have all of a Log but its End. A later release may
+// append to them.
+const (
+	detailsTag = 10_000
+	lossTag    = 10_001 // Limit and AfterReboot
+)
 
 // WriteDetails adds everything but the End to the partition of a response.
 func (l Log) WriteDetails(tags *kmsg.Tags) {
@@ -80,20 +88,31 @@ func (l Log) WriteDetails(tags *kmsg.Tags) {
 		field = wire.AppendInt64(field, start.Offset)
 	}
 	tags.Set(detailsTag, field)
+	tags.Set(lossTag, wire.AppendBool(wire.AppendInt64(nil, l.Limit), l.AfterReboot))
 }
 
 // readLog reads the partition of a response. Malformed details count as missing.
 func readLog(p *kmsg.OffsetForLeaderEpochResponseTopicPartition) Log {
-	log := onlyEnd(End{Epoch: p.LeaderEpoch, Offset: p.EndOffset})
+	var details, loss []byte
 	p.UnknownTags.Each(func(tag uint32, field []byte) {
-		if tag != detailsTag {
-			return
-		}
-		detailed, ok := decodeDetails(log.End, field)
-		if ok {
-			log = detailed
+		switch tag {
+		case detailsTag:
+			details = field
+		case lossTag:
+			loss = field
 		}
 	})
+	end := End{Epoch: p.LeaderEpoch, Offset: p.EndOffset}
+	log, ok := decodeDetails(end, details)
+	if !ok {
+		return onlyEnd(end)
+	}
+	r := wire.NewReader(loss, true) // true: the compact encoding
+	log.Limit = r.Int64()
+	log.AfterReboot = r.Bool()
+	if r.Failed() && log.Doubt.Proven() { // the broker stores no offset limits
+		log.Limit = replicastatus.NoLimit
+	}
 	return log
 }
 

@@ -1,0 +1,89 @@
+package election
+
+import (
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+)
+
+// A leader that may lack committed records must not give their offsets to new records. Consumers that have read the old ones
+// would skip the new ones. So it first appends a "gap": an empty batch that covers those offsets. This file finds its size.
+
+const (
+	// offsetsPerMissedEpoch is the guess if no replica knows how far the partition had come. It applies to each leader epoch
+	// since the leader's last record, because each of those leaders may have appended such a gap too.
+	offsetsPerMissedEpoch = 1_000_000_000
+	// maxMissedEpochs bounds that guess. Mirrors and restores raise an epoch by far more than elections do.
+	maxMissedEpochs = 20
+)
+
+// Gap is the range of offsets that a leader must skip. Its zero value means that there is none.
+type Gap struct {
+	From, To int64
+	// Committed is the highest high watermark that a replica knows, and at least From.
+	Committed int64
+	Cause     replicastatus.Cause
+}
+
+// Exists reports whether the gap has any offset.
+func (g Gap) Exists() bool { return g.To > g.From }
+
+// FindGap returns the gap that a replica must append before it leads. p.Logs must have its log. p.State is the state in which
+// the records were committed, so it is the one before an unclean election.
+func FindGap(p Partition, leader int32) Gap {
+	end := p.Logs[leader].End
+	committed := end.Offset
+	for _, log := range p.Logs {
+		committed = max(committed, log.Committed)
+	}
+	limit, isKnown := p.offsetLimit(committed > end.Offset, committed)
+	if !isKnown {
+		missedEpochs := min(max(p.State.LeaderEpoch-end.Epoch, 1), maxMissedEpochs)
+		limit = committed + int64(missedEpochs)*offsetsPerMissedEpoch
+	}
+	if limit <= end.Offset {
+		return Gap{}
+	}
+	return Gap{From: end.Offset, To: limit, Committed: committed, Cause: p.causeOfLoss()}
+}
+
+// offsetLimit returns an offset above all lost ones, or 0 if none is lost. Any replica that had all committed records would do for
+// that. But the highest limit also covers what only the last leader has acknowledged, with acks=1.
+func (p *Partition) offsetLimit(lossIsProven bool, committed int64) (limit int64, isKnown bool) {
+	for id, log := range p.Logs {
+		isDisproved := lossIsProven && max(log.Limit, log.End.Offset) < committed
+		if !p.hadAllCommitted(id) || log.Limit == replicastatus.NoLimit || isDisproved {
+			continue
+		}
+		isKnown = true
+		if log.Limit > log.End.Offset { // otherwise this log has all that it has acknowledged
+			limit = max(limit, log.Limit)
+		}
+	}
+	if lossIsProven {
+		limit = max(limit, committed)
+	}
+	return limit, isKnown
+}
+
+func (p *Partition) causeOfLoss() replicastatus.Cause {
+	if !slices.ContainsFunc(lists.Filter(p.Replicas, p.hasResponded), p.hadAllCommitted) {
+		return replicastatus.UncleanElection
+	}
+	strongest := replicastatus.NoDoubt
+	for _, log := range p.Logs {
+		if log.AfterReboot {
+			return replicastatus.PowerFailure
+		}
+		strongest = max(strongest, log.Doubt)
+	}
+	if strongest == replicastatus.Missing {
+		return replicastatus.MissingLog
+	}
+	return replicastatus.ShortLog
+}
+
+// KnowsGap reports whether a replica would find its gap by itself, once it is elected. A replica that has not had all committed
+// records would not, because its own limit says nothing about them.
+func KnowsGap(p Partition, id int32) bool { return p.hadAllCommitted(id) }

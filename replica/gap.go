@@ -1,0 +1,205 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/election"
+	"github.com/gracchus-mq/gracchus/cluster/logend"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// A leader that may lack committed records appends a gap before it serves (election.FindGap). The order is safe for a crash at
+// any point, because the evidence goes last:
+//
+//  1. It records the loss in ZooKeeper.
+//  2. It appends the gap, and syncs the log.
+//  3. It ends the log's doubt, and the state Recovering of an unclean election.
+//
+// Step 1 must not hold a partition's lock. So every election with a gap is pending at first, even if there is nobody to ask.
+
+// errGapPending is the result of such an election until the broker leads.
+var errGapPending = fmt.Errorf("this broker first skips the offsets of lost records: %w", kerr.LeaderNotAvailable)
+
+// maxGapWait is how long the response to the controller waits for those elections.
+const maxGapWait = 5 * time.Second
+
+// pendingGap is the gap of an election that needs no comparison of logs.
+type pendingGap struct {
+	election.Gap
+	markTried func()        // closes tried; may be called repeatedly
+	tried     chan struct{} // closed after the first attempt to lead
+}
+
+func newPendingGap(gap election.Gap) *pendingGap {
+	tried := make(chan struct{})
+	return &pendingGap{Gap: gap, tried: tried, markTried: sync.OnceFunc(func() { close(tried) })}
+}
+
+// takesGap reports whether this cluster hands out the next offsets of a log. A mirror gets them from its source, and a tiered log
+// whose end is unknown must first continue after its remote records.
+func takesGap(log *commitlog.Log) bool {
+	return !log.MirrorState().ExpectsSource() && !log.Tier.EndUnknown()
+}
+
+// gapWithoutAsking returns the gap of an election in which this broker asks no other replica: the partition has none, or
+// the election was unclean.
+func (e *elections) gapWithoutAsking(log *commitlog.Log, c *RoleChange, current *role) election.Gap {
+	if e == nil || !takesGap(log) {
+		return election.Gap{}
+	}
+	isNewAfterUnclean := c.Recovering && !current.leads()
+	if !isNewAfterUnclean && e.shared.doubts.of(log) == replicastatus.NoDoubt {
+		return election.Gap{}
+	}
+	self := e.shared.broker
+	own := e.shared.doubts.describe(log)
+	facts := election.Partition{
+		State:     zkmeta.PartitionState{LeaderEpoch: c.LeaderEpoch, ISR: c.ISR},
+		Replicas:  c.Replicas,
+		MinInSync: int(log.Config().MinInsyncReplicas),
+		Logs:      map[int32]logend.Log{self: own},
+	}
+	if !c.Recovering {
+		return election.FindGap(facts, self)
+	}
+	// The ISR of an unclean election has only this replica. The state before it shows whether the replica had all committed records.
+	before, isKnown := e.stateBefore(c)
+	followsRestore := isKnown && replicastatus.IsRestored(before.ISR) || !isKnown && e.restoreLiesBetween(own.End.Epoch, c.LeaderEpoch)
+	if !followsRestore {
+		facts.State.ISR = before.ISR
+		facts.State.ELR = before.ELR
+	} else if own.Limit == replicastatus.NoLimit {
+		// The controller has compared all replicas, so none has more. A restore on new disks begins a new history.
+		return election.Gap{}
+	}
+	return election.FindGap(facts, self)
+}
+
+// stateBefore returns the partition's state that c replaces, if this broker's metadata has just that state.
+func (e *elections) stateBefore(c *RoleChange) (before cluster.Partition, isKnown bool) {
+	metadata, found := e.shared.view.Snapshot().Partition(c.Partition)
+	if !found || metadata.PartitionEpoch != c.PartitionEpoch-1 {
+		return cluster.Partition{}, false
+	}
+	return *metadata, true
+}
+
+// acceptance is an election in which this broker is about to lead.
+type acceptance struct {
+	partition *Partition
+	role      *role // in which it was elected
+	// confirmed means that an intact replica has shown that the log lacks no committed record.
+	confirmed bool
+	gap       election.Gap
+}
+
+func (a acceptance) loss(now time.Time) replicastatus.Loss {
+	return replicastatus.Loss{
+		Topic: a.partition.tp.Topic, Partition: a.partition.tp.Partition,
+		From: a.gap.From, To: a.gap.To, Committed: a.gap.Committed, Cause: a.gap.Cause,
+		Time: now, Leader: a.role.leader, LeaderEpoch: a.role.leaderEpoch,
+	}
+}
+
+// leadWithoutAsking takes the elections with a pendingGap out of pending, and leads their partitions.
+func (e *elections) leadWithoutAsking(ctx context.Context, pending map[*Partition]*electionState) {
+	var accepted []acceptance
+	for p, state := range pending {
+		gap := state.role.pendingGap
+		if gap == nil {
+			continue
+		}
+		delete(pending, p)
+		defer gap.markTried()
+		if !state.role.log.Disk().Hangs() { // do not let the other partitions wait for this disk
+			accepted = append(accepted, acceptance{partition: p, role: state.role, gap: gap.Gap})
+		}
+	}
+	e.leadAll(ctx, accepted)
+}
+
+// leadAll leads the partitions. If their losses cannot be recorded, those with a gap stay pending until a later round.
+func (e *elections) leadAll(ctx context.Context, accepted []acceptance) {
+	if err := e.recordLossesOf(ctx, accepted); err != nil {
+		if ctx.Err() == nil && e.errorLogLimit.Allow() {
+			e.logger.Error("cannot record that partitions may have lost records; they get a leader when that succeeds", "err", err)
+		}
+		accepted = slices.DeleteFunc(accepted, func(a acceptance) bool { return a.gap.Exists() })
+	}
+	changed := make([]bool, len(accepted))
+	forEach(len(accepted), gapWorkers, func(i int) { changed[i] = e.becomeLeader(accepted[i]) })
+	if slices.Contains(changed, true) {
+		e.mustAskForRoles = true // the controller may have got electionError, and must learn that the broker leads now
+	}
+}
+
+// recordLossesOf is step 1.
+func (e *elections) recordLossesOf(ctx context.Context, accepted []acceptance) error {
+	var losses []replicastatus.Loss
+	now := time.Now()
+	for _, a := range accepted {
+		if a.gap.Exists() {
+			losses = append(losses, a.loss(now))
+		}
+	}
+	if len(losses) == 0 {
+		return nil
+	}
+	return e.recordLosses(ctx, losses)
+}
+
+// gapWorkers is how many gaps are appended at a time. Each mostly waits for an fsync, and the file system combines those.
+const gapWorkers = 32
+
+// appendGap is step 2. The caller holds the partition's logMu.
+func (e *elections) appendGap(a acceptance) error {
+	log := a.role.log
+	if err := log.AppendGap(a.gap.To, a.role.leaderEpoch); err != nil {
+		return fmt.Errorf("skip the offsets of lost records: %w", err)
+	}
+	if err := log.Flusher.Sync(log.EndOffset()); err != nil {
+		return fmt.Errorf("skip the offsets of lost records: %w", err)
+	}
+	message := "a partition may have lost its last records; new records get later offsets"
+	if a.gap.Committed > a.gap.From {
+		message = "committed records are gone: no replica that could lead has them; new records get later offsets"
+	}
+	e.logger.Warn(message, "partition", a.partition.tp.String(),
+		"records", a.gap.Committed-a.gap.From, "from", a.gap.From, "next", a.gap.To, "cause", a.gap.Cause)
+	return nil
+}
+
+// awaitGaps waits briefly for the elections that have the result errGapPending, and clears that error if this broker leads by then.
+// So the broker is not ready before its partitions serve, and the controller does not take them for waiting ones.
+func (r *Roles) awaitGaps(ctx context.Context, changes []RoleChange, errs []error) {
+	ctx, cancel := context.WithTimeout(ctx, maxGapWait)
+	defer cancel()
+	for i, err := range errs {
+		if !errors.Is(err, errGapPending) {
+			continue
+		}
+		p := r.table.get(changes[i].Partition)
+		if p == nil {
+			continue
+		}
+		if gap := p.roleState.Load().pendingGap; gap != nil {
+			select {
+			case <-gap.tried:
+			case <-ctx.Done():
+			}
+		}
+		if epoch, leads := p.Leads(); leads && epoch == changes[i].LeaderEpoch {
+			errs[i] = nil
+		}
+	}
+}

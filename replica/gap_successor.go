@@ -1,0 +1,52 @@
+package replica
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/cluster/logend"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// The most complete log can belong to a replica outside of the ISR, which does not know that it lacks committed records. The
+// controller will elect it like any member of the ISR. So the replica that declines first tells it where its gap must end.
+
+// informSuccessors tells the successors about their gaps. It returns the successions that may go on.
+func (e *elections) informSuccessors(ctx context.Context, successions []succession) []succession {
+	limits := map[int32]map[protocol.TopicPartition]int64{}
+	for _, s := range successions {
+		if s.gapEnd == 0 {
+			continue
+		}
+		successor := s.decision.State.Leader
+		if limits[successor] == nil {
+			limits[successor] = map[protocol.TopicPartition]int64{}
+		}
+		limits[successor][s.partition.tp] = s.gapEnd
+	}
+	ctx, cancel := context.WithTimeout(ctx, leadershipCheckTimeout)
+	defer cancel()
+	informed := map[protocol.TopicPartition]bool{}
+	for successor, some := range limits {
+		done, err := logend.RaiseLimits(ctx, e.peers, peer.Target{Broker: successor, Purpose: peer.ForLeaderCheck}, some)
+		if err != nil { // the next round tries again
+			e.logger.Debug("cannot tell a replica which offsets it must skip", "err", err)
+		}
+		maps.Copy(informed, done)
+	}
+	return slices.DeleteFunc(successions, func(s succession) bool { return s.gapEnd > 0 && !informed[s.partition.tp] })
+}
+
+// RaiseLimits durably records that offsets up to these limits may have been committed. A replica that is elected afterwards
+// compares its log with the others, and skips these offsets. The error wraps kerr.KafkaStorageError.
+func (r *Replicas) RaiseLimits(limits map[protocol.TopicPartition]int64) error {
+	lacking := map[protocol.TopicPartition]int64{}
+	for tp, limit := range limits {
+		if log, found := r.store.Log(tp); found && log.EndOffset() < limit {
+			lacking[tp] = limit
+		}
+	}
+	return r.store.Doubts.RaiseLimits(lacking)
+}
