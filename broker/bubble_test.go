@@ -1,7 +1,6 @@
 package broker_test
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"runtime"
@@ -13,12 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
-	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
@@ -47,7 +43,7 @@ func TestBrokerInBubble(t *testing.T) {
 }
 
 // With flush.messages=1 all acknowledged records survive a power failure. Without it, a prefix of
-// them does.
+// them does, and no offset is used again.
 func TestPowerLossInBubble(t *testing.T) {
 	seeds := uint64(20 / race.Every(t))
 	for _, flush := range []string{"1", "9223372036854775807"} {
@@ -117,43 +113,43 @@ func powerLoss(t *testing.T, seed uint64, durable bool, configs map[string]strin
 
 	b = after.Start(t, nil)
 	defer simulator.Stop(t, b)
+	c = after.Client(t)
+	defer c.Close()
 	for p := range int32(2) {
-		n := int(endOffset(t, after, "t", p))
-		if durable && n < len(acked[p]) {
-			t.Errorf("t-%d ends at %d after the power loss, but %d records had been acknowledged", p, n, len(acked[p]))
+		next := &kgo.Record{Topic: "t", Partition: p, Value: []byte("next")}
+		if err := c.ProduceSync(t.Context(), next).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		if next.Offset < int64(len(acked[p])) {
+			t.Errorf("t-%d uses offset %d again, after %d acknowledged records", p, next.Offset, len(acked[p]))
+		}
+		got := valuesBelow(t, after, p, next.Offset)
+		n := len(got)
+		if durable && (n < len(acked[p]) || next.Offset != int64(n)) {
+			t.Errorf("t-%d has %d of %d acknowledged records after the power loss, and goes on at %d", p, n, len(acked[p]), next.Offset)
 		}
 		// There may be one more record than was acknowledged.
-		if got := simulator.Consume(t, after, "t", p, n); n > len(want[p]) || !slices.Equal(got, want[p][:n]) {
+		if n > len(want[p]) || !slices.Equal(got, want[p][:n]) {
 			t.Errorf("t-%d after the power loss: %q, want a prefix of %q", p, got, want[p])
 		}
 	}
 }
 
-func endOffset(t *testing.T, h *simulator.Host, topic string, partition int32) int64 {
+// valuesBelow reads a partition of the topic t up to the record at an offset.
+func valuesBelow(t *testing.T, h *simulator.Host, partition int32, offset int64) (values []string) {
 	t.Helper()
-	c := h.Client(t)
+	c := h.Client(t, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {partition: kgo.NewOffset().AtStart()}}))
 	defer c.Close()
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = -1
-	asked := kmsg.NewListOffsetsRequestTopic()
-	asked.Topic = topic
-	p := kmsg.NewListOffsetsRequestTopicPartition()
-	p.Partition, p.Timestamp = partition, -1
-	asked.Partitions = append(asked.Partitions, p)
-	req.Topics = append(req.Topics, asked)
-	// A new leader may not know its high watermark yet, and returns an error. Clients retry, but
-	// not for ever.
-	var end int64
-	poll.Within(10*time.Second).UntilNil(t, fmt.Sprintf("%s-%d has an end offset", topic, partition), func() error {
-		resp, err := req.RequestWith(t.Context(), c)
-		if err == nil {
-			end = resp.Topics[0].Partitions[0].Offset
-			err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	for {
+		fetches := c.PollFetches(t.Context())
+		if err := fetches.Err(); err != nil {
+			t.Fatal(err)
 		}
-		if err != nil && !errors.Is(err, kerr.OffsetNotAvailable) {
-			t.Fatalf("the end offset of %s-%d: error %v", topic, partition, err)
+		for _, r := range fetches.Records() {
+			if r.Offset >= offset {
+				return values
+			}
+			values = append(values, string(r.Value))
 		}
-		return err
-	})
-	return end
+	}
 }

@@ -3,6 +3,7 @@ package simulator
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"net"
@@ -29,6 +30,7 @@ type Host struct {
 	BadDisk   atomic.Pointer[string]            // a log directory in which no file can be opened, written or synced
 	StoreFull atomic.Bool                       // the embedded ZooKeeper's store has no room
 	Logger    *slog.Logger                      // of its brokers; nil for none
+	boot      int                               // counts the power failures, so that a broker can tell them from kill -9
 }
 
 // HostAddress is where the broker of a host listens, unless its properties say otherwise.
@@ -54,7 +56,7 @@ func (h *Host) Env() broker.Env {
 			return h.Listen(address), nil
 		},
 		Dial:     h.Dial,
-		FileID:   func(path string) (string, error) { return path, nil },
+		FileID:   func(path string) (string, error) { return fmt.Sprint(h.boot, path), nil },
 		Hostname: func(context.Context) string { return "machine" },
 		OpenZooKeeperStore: func(string) (zkserver.Store, error) {
 			return fullStore{h.Store, h}, nil
@@ -73,13 +75,16 @@ func (h *Host) AfterKill(t *testing.T) *Host {
 // store loses nothing, because it responds only after a sync.
 func (h *Host) AfterPowerLoss(t *testing.T, rng *rand.Rand) *Host {
 	t.Helper()
-	return h.copy(t, h.Disk.Crash(rng))
+	after := h.copy(t, h.Disk.Crash(rng))
+	after.boot++
+	return after
 }
 
 func (h *Host) copy(t *testing.T, disk *vfstest.Mem) *Host {
 	t.Helper()
 	after := h.Neighbour()
 	after.Disk = disk
+	after.boot = h.boot
 	var entries []zkserver.Change
 	if err := h.Store.Load(func(e zkserver.Entry) error {
 		e.Value = slices.Clone(e.Value)
