@@ -18,6 +18,7 @@ func (p *parts) inspect() inspect.Parts {
 		ZK:             p.zk,
 		Registration:   p.registration,
 		Configs:        p.configs,
+		Losses:         p.losses,
 		Authentication: p.authentication,
 		Listeners:      p.listeners,
 		Store:          p.store,

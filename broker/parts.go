@@ -28,6 +28,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/controller"
 	"github.com/gracchus-mq/gracchus/cluster/failover"
+	"github.com/gracchus-mq/gracchus/cluster/losses"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/cluster/producerid"
 	"github.com/gracchus-mq/gracchus/cluster/tokens"
@@ -83,6 +84,7 @@ type parts struct {
 	exposure     *zookeeper.ExposureCheck // warns if everybody can change the data in ZooKeeper
 	configs      *configs.Applier
 	review       *review.Monitor // after a restore from a backup, keeps outdated metadata from deleting records
+	losses       *losses.Store   // the reports about lost records that no operator has acknowledged
 	authorizer   *authorizer     // nil if everybody may do everything
 	tokens       *tokens.Manager // nil if there are no delegation tokens
 
@@ -172,6 +174,7 @@ func (p *parts) phases() []lifecycle.Phase {
 		{Name: "finalized features", Start: p.startFeatures, Stop: lifecycle.StopOf(&p.features)},
 		{Name: "ACLs", Start: p.startAuthorizer, Stop: lifecycle.StopOf(&p.authorizer)},
 		{Name: "check of ZooKeeper's security", Start: p.checkExposure, Stop: lifecycle.StopOf(&p.exposure)},
+		{Name: "reports of losses", Start: p.startLosses},
 		{Name: "logs", Start: p.loadLogs, State: health.Recovering},
 		{Name: "failures of directories", Start: p.startDirFailureNotices, Stop: lifecycle.StopOf(&p.dirFailures)},
 		{Name: "listeners", Start: p.bindListeners, Stop: p.listeners.Close},

@@ -8,6 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/health"
 	"github.com/gracchus-mq/gracchus/broker/internal/openfiles"
 	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
+	"github.com/gracchus-mq/gracchus/cluster/losses"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/quota"
@@ -44,6 +45,12 @@ func (p *parts) openDirectories(context.Context) (err error) {
 	}
 	p.budgets.Add(p.store.Budgets)
 	p.store.Monitor.OnAllFailed(p.health.Fail)
+	return nil
+}
+
+// startLosses opens the store of the reports about lost records.
+func (p *parts) startLosses(context.Context) error {
+	p.losses = losses.New(p.zk, p.logger)
 	return nil
 }
 
@@ -95,6 +102,7 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 		Sizes:              sizes,
 		Throttles:          throttles,
 		MoveRate:           moveRate,
+		RecordLosses:       p.losses.Record,
 		ResendRoles:        p.dirFailures.RequestRoles,
 		Logger:             p.levels.Logger(replicaLogger),
 	}), p.store, p.view)

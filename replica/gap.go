@@ -105,7 +105,7 @@ type acceptance struct {
 
 func (a acceptance) loss(now time.Time) replicastatus.Loss {
 	return replicastatus.Loss{
-		Topic: a.partition.tp.Topic, Partition: a.partition.tp.Partition,
+		Topic: a.partition.tp.Topic, TopicID: a.partition.TopicID().String(), Partition: a.partition.tp.Partition,
 		From: a.gap.From, To: a.gap.To, Committed: a.gap.Committed, Cause: a.gap.Cause,
 		Time: now, Leader: a.role.leader, LeaderEpoch: a.role.leaderEpoch,
 	}

@@ -38,6 +38,7 @@ type Client struct {
 	Offsets  *Offsets
 
 	RemoteDeletions *RemoteDeletions
+	Losses          *Losses
 
 	tree         tree // access to the znodes, in any session or in a fixed one
 	maxFencedOps int  // the most fenced writes in one ZooKeeper transaction
@@ -63,6 +64,7 @@ func newClient(z tree, registered *atomic.Int64, journals *topicJournals, maxFen
 		Tokens:          &Tokens{z},
 		Offsets:         &Offsets{z},
 		RemoteDeletions: &RemoteDeletions{z},
+		Losses:          &Losses{z},
 		tree:            z,
 		maxFencedOps:    maxFencedOps,
 	}

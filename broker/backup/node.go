@@ -25,7 +25,7 @@ func compareNodes(a, b Node) int { return cmp.Compare(a.Path, b.Path) }
 var topLevelPaths = []string{
 	"/admin", "/brokers", "/cluster", "/config", "/consumers", zkmeta.ControllerPath, zkmeta.ControllerEpochPath, "/delegation_token",
 	zkmeta.FeaturePath, "/isr_change_notification", "/kafka-acl", "/kafka-acl-changes", "/kafka-acl-extended", "/kafka-acl-extended-changes",
-	zkmeta.ProducerIDBlockPath, "/log_dir_event_notification", "/migration", review.Path, zkmeta.RemoteDeletionsPath,
+	zkmeta.ProducerIDBlockPath, "/log_dir_event_notification", "/migration", review.Path, zkmeta.RemoteDeletionsPath, zkmeta.LossesPath,
 }
 
 // parseTopicPath returns the topic whose own znode has this path.

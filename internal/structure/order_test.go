@@ -96,7 +96,7 @@ var layers = []string{
 
 	"cluster/controller cluster/failover cluster/topics",
 	"cluster/election cluster/failover/internal/machine",
-	"cluster/acls cluster/logend cluster/producerid cluster/tokens cluster/users",
+	"cluster/acls cluster/logend cluster/losses cluster/producerid cluster/tokens cluster/users",
 	"cluster/dialer cluster/peer cluster/updatemetadata",
 	"cluster",
 	"cluster/dynconfig",

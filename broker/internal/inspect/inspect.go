@@ -16,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/acls"
 	"github.com/gracchus-mq/gracchus/cluster/controller"
 	"github.com/gracchus-mq/gracchus/cluster/failover"
+	"github.com/gracchus-mq/gracchus/cluster/losses"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
@@ -47,6 +48,7 @@ type Parts struct {
 	ZK           *zkmeta.Client
 	Registration *zookeeper.Registration
 	Configs      *configs.Applier
+	Losses       *losses.Store
 	ACLs         *acls.Store // nil if everybody may do everything
 
 	Authentication *listener.Authentication
