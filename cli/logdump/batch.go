@@ -61,6 +61,9 @@ func (s *segment) showBatch(h header, intact bool) {
 		fields = append(fields, Field{"producerId", b.ProducerID()}, Field{"producerEpoch", b.ProducerEpoch()},
 			Field{"sequence", b.BaseSequence()}, Field{"transactional", b.IsTransactional()})
 	}
+	if b.IsGap() {
+		fields = append(fields, Field{"lostOffsets", true})
+	}
 	if b.IsControl() {
 		fields = append(fields, Field{"control", true})
 	}
@@ -93,7 +96,7 @@ func (s *segment) examineRecords(b record.Batch, position int64) (firstErr error
 		}
 		firstErr = err // nil for a valid control batch of another kind; its records are shown below
 	}
-	if b.Count() <= b.LastOffsetDelta() { // the batch has fewer records than offsets, so compaction has removed some
+	if b.Count() <= b.LastOffsetDelta() && !b.IsGap() { // the batch has fewer records than offsets, so compaction has removed some
 		s.chain.compactedUpTo = b.NextOffset()
 	}
 	if b.IsTransactional() && !b.IsControl() && b.Count() > 0 {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
 // logDir is a log directory with the partition orders-0. That has three segments of two records with keys.
@@ -56,6 +57,13 @@ func (l logDir) segment(base int64, key string, offsets ...int64) {
 	write(l.T, l.file(base, ".log"), content)
 }
 
+// lostOffsets writes a segment with the batch that a leader appends after a power failure.
+func (l logDir) lostOffsets(base int64) {
+	gap := record.Gap(10_000)
+	gap.SetBaseOffset(base)
+	write(l.T, l.file(base, ".log"), gap)
+}
+
 func (l logDir) epochs(start int64) {
 	write(l.T, l.path("leader-epoch-checkpoint"), fmt.Appendf(nil, "0\n1\n0 %d\n", start))
 }
@@ -101,7 +109,9 @@ func TestWhatIsMissingFromALog(t *testing.T) {
 		"batch of a log without keys": {change: func(l logDir) { l.segment(4, "", 4, 9) }, want: "had only reached 5"},
 		".log of a compacted log":     {change: func(l logDir) { l.checkpoint("cleaner", 4); l.must(os.Remove(l.file(2, ".log"))) }, want: "the segment is missing"},
 		"segment after the cleaned":   {change: func(l logDir) { l.checkpoint("cleaner", 2); l.removeSegment(2) }, want: "offsets 2 to 3"},
+		"segment before lost offsets": {change: func(l logDir) { l.removeSegment(2); l.lostOffsets(6) }, want: "offsets 2 to 3"},
 
+		"lost offsets":            {change: func(l logDir) { l.lostOffsets(6) }},
 		"compaction":              {change: func(l logDir) { l.checkpoint("cleaner", 4); l.removeSegment(2) }, gaps: 1},
 		"copy of a compacted log": {change: func(l logDir) { l.removeSegment(2); l.segment(4, "key", 4, 9) }, gaps: 1},
 		"retention":               {change: func(l logDir) { l.epochs(2); l.removeSegment(0) }},

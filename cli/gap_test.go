@@ -1,0 +1,88 @@
+package cli
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+// gapEnd is the end of a gap that takes several batches and segments, as after an unclean election.
+const gapEnd = 5_000_000_000
+
+// useTopicWithGap creates the topic t. It has the records a and b, a gap, and an hour later the records c and d.
+func useTopicWithGap(t *testing.T, configs ...string) *commitlog.Log {
+	t.Helper()
+	c := useBroker(t, "log.retention.check.interval.ms=10000")
+	args := []string{"topic", "create", "t", "--partitions", "1"}
+	for _, config := range configs {
+		args = append(args, "--config", config)
+	}
+	succeed(t, "", args...)
+	succeed(t, "a\nb\n", "produce", "t", "--key", "old")
+	log := logOf(t, c, "t")
+	epoch, _ := log.Metadata.LatestEpoch()
+	if err := log.AppendGap(gapEnd, epoch); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(time.Hour)
+	succeed(t, "c\nd\n", "produce", "t", "--key", "new")
+	return log
+}
+
+func logOf(t *testing.T, c *simulator.Cluster, topic string) *commitlog.Log {
+	t.Helper()
+	log, found := c.Nodes[0].Broker().Parts().Store.Log(protocol.TopicPartition{Topic: topic})
+	if !found {
+		t.Fatalf("the broker has no log of %s", topic)
+	}
+	return log
+}
+
+func expectValues(t *testing.T, want string, flags ...string) {
+	t.Helper()
+	got := succeed(t, "", append([]string{"consume", "t", "--exit"}, flags...)...)
+	if got.out != want {
+		t.Errorf("consume %q prints %q, want %q", flags, got.out, want)
+	}
+}
+
+func TestCommandsReadAcrossAGap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		useTopicWithGap(t)
+		expectValues(t, "a\nb\nc\nd\n", "--from-beginning")
+		expectValues(t, "b\nc\nd\n", "--last", "3")
+		expectValues(t, "c\nd\n", "--since", "30m")
+		expectValues(t, "c\nd\n", "--partition", "0", "--offset", "100")
+		succeed(t, "", "topic", "trim", "t", "--partition", "0", "--to-offset", fmt.Sprint(gapEnd/2), "--execute")
+		expectValues(t, "c\nd\n", "--from-beginning")
+	})
+}
+
+func TestCompactionKeepsTheOffsetsAfterAGap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := useTopicWithGap(t, "cleanup.policy=compact", "segment.ms=60000", "min.cleanable.dirty.ratio=0")
+		time.Sleep(2 * time.Minute)
+		succeed(t, "e\n", "produce", "t", "--key", "last")
+		time.Sleep(2 * time.Minute)
+		expectValues(t, "b\nd\ne\n", "--from-beginning")
+		if end := log.EndOffset(); end != gapEnd+3 {
+			t.Errorf("the log ends at %d, want %d", end, gapEnd+3)
+		}
+	})
+}
+
+func TestRetentionPassesAGap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := useTopicWithGap(t, "retention.ms=1800000")
+		expectValues(t, "c\nd\n", "--from-beginning")
+		time.Sleep(time.Hour)
+		if start := log.StartOffset(); start != gapEnd+2 {
+			t.Errorf("the log starts at %d, want %d", start, gapEnd+2)
+		}
+	})
+}
