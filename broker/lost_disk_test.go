@@ -98,7 +98,36 @@ func TestLostDisks(t *testing.T) {
 				c.shorten(b, 0.5)
 			}
 			c.startInOrder(1, 2)
-			c.awaitWait(false, 3)
+			c.awaitWait(true, 3)
+		},
+		"an empty disk still waits after a reboot": func(c *lostDisks) {
+			c.stopInOrder(3, 2, 1)
+			c.wipe(c.Nodes[0], "/a")
+			c.startInOrder(1)
+			c.awaitWait(false, 2, 3)
+			c.Nodes[0].PowerOff(c.Random(1))
+			c.startInOrder(1)
+			c.awaitWait(false, 2, 3)
+		},
+		"a reboot does not explain the loss of a directory with synced records": func(c *lostDisks) {
+			c.stopInOrder(3, 2, 1)
+			c.startInOrder(1)
+			c.awaitLeader(1)
+			c.Nodes[0].PowerOff(c.Random(1))
+			c.wipe(c.Nodes[0], "/a/"+simulator.MainPartition(0).String())
+			c.startInOrder(1)
+			c.awaitWait(false, 2, 3)
+		},
+		"the wait for a directory that the power failure has removed keeps its limit after kill -9": func(c *lostDisks) {
+			c.stopInOrder(3, 2)
+			time.Sleep(time.Second)
+			c.Nodes[0].PowerOff(c.Random(1))
+			c.wipe(c.Nodes[0], "/a/"+simulator.MainPartition(0).String())
+			c.startInOrder(1)
+			c.awaitWait(true, 2, 3)
+			c.kill(c.Nodes[0])
+			c.startInOrder(1)
+			c.awaitWait(true, 2, 3)
 		},
 		"an operator gives up, and the next loss waits again": func(c *lostDisks) {
 			for range 2 {

@@ -15,8 +15,8 @@ import (
 )
 
 // An elected replica that may have lost records waits for other replicas before it leads (elections.go). This file
-// records those waits, for log messages and for the command gracchus doctor. A wait has no time limit if records are
-// certainly missing. The elections run in rounds, and each round looks at all waiting partitions again.
+// records those waits, for log messages and for the command gracchus doctor. A wait has no time limit if more is
+// missing than a reboot explains. The elections run in rounds, and each round looks at all waiting partitions again.
 
 // Waits lists the partitions in which this broker was elected and waits for other replicas, ordered by name.
 func (r *Replicas) Waits() []replicastatus.Wait {

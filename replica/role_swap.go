@@ -54,6 +54,7 @@ func (p *Partition) beginLeadership(next *role) {
 	p.Committer.acks.end.Store(logEnd)
 	// A mirror, which copies the partition from another cluster, must call BeginMirror again in each leadership.
 	p.roleState.mirroring.Store(false)
+	p.electionStopwatch.reset() // or the wait of a later election would count as over
 }
 
 // resumeAsLeader lets the waiting produces go on under the new leader role r.

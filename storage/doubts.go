@@ -32,17 +32,26 @@ type Doubts struct {
 // Evidence is what a broker knows about a log in doubt.
 type Evidence struct {
 	Doubt replicastatus.Doubt
-	// AfterReboot means that the host has restarted without a clean stop, which can explain a stronger doubt than Rebooted too.
+	// AfterReboot means that the host has restarted without a clean stop, and that this explains the doubt, even a stronger one than
+	// Rebooted.
 	AfterReboot bool
 	// Limit bounds the lost offsets: all that the replica has acknowledged are below it, or below the log's end. It is
 	// replicastatus.NoLimit if that is unknown.
 	Limit int64
 }
 
-// merge returns the evidence that is true if both are.
-func (e Evidence) merge(other Evidence) Evidence {
-	return Evidence{Doubt: max(e.Doubt, other.Doubt), AfterReboot: e.AfterReboot || other.AfterReboot, Limit: max(e.Limit, other.Limit)}
+// merge adds later evidence. A reboot does not explain a loss that was found without one. But a start after kill -9 finds the loss of
+// an earlier reboot again, and that is no new loss.
+func (e Evidence) merge(later Evidence) Evidence {
+	hasOtherCause := e.isLossWithoutReboot() || later.isLossWithoutReboot() && later.Doubt > e.Doubt
+	return Evidence{
+		Doubt:       max(e.Doubt, later.Doubt),
+		AfterReboot: (e.AfterReboot || later.AfterReboot) && !hasOtherCause,
+		Limit:       max(e.Limit, later.Limit),
+	}
 }
+
+func (e Evidence) isLossWithoutReboot() bool { return e.Doubt.Proven() && !e.AfterReboot }
 
 // Of returns the doubt about a partition's log.
 func (d *Doubts) Of(tp protocol.TopicPartition) replicastatus.Doubt { return d.Evidence(tp).Doubt }

@@ -110,7 +110,11 @@ func (s *savedDoubts) evidence() map[protocol.TopicPartition]Evidence {
 					limit = replicastatus.NoLimit
 				}
 				tp := protocol.TopicPartition{Topic: topic, Partition: partition}
-				logs[tp] = logs[tp].merge(Evidence{Doubt: doubt, AfterReboot: doubt == replicastatus.Rebooted, Limit: limit})
+				e := logs[tp] // a partition can be in two lists
+				e.Doubt = max(e.Doubt, doubt)
+				e.AfterReboot = e.AfterReboot || doubt == replicastatus.Rebooted
+				e.Limit = max(e.Limit, limit)
+				logs[tp] = e
 			}
 		}
 	}

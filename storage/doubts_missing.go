@@ -14,6 +14,8 @@ type missingLogs struct {
 	// limits has Evidence.Limit for the logs of which a file has a trace. If all disks are here, any other log was never
 	// created, or had acknowledged nothing.
 	limits map[protocol.TopicPartition]int64
+	// lostOtherwise has the logs that this reboot cannot have removed: they had synced records, or were damaged before.
+	lostOtherwise map[protocol.TopicPartition]bool
 }
 
 // noteDirectory must be called before the directory's doubts are saved. hadMore means that the last process had more directories.
@@ -27,6 +29,7 @@ func (m *missingLogs) noteDirectory(l *loader, dir *directory, uncleanReboot, ha
 // findLimits looks for the traces of missing logs. saved has the doubts of earlier starts.
 func (m *missingLogs) findLimits(l *loader, saved map[protocol.TopicPartition]Evidence) {
 	m.limits = map[protocol.TopicPartition]int64{}
+	m.lostOtherwise = map[protocol.TopicPartition]bool{}
 	note := func(tp protocol.TopicPartition, limit int64) {
 		if l.table.get(tp) == nil {
 			m.limits[tp] = max(m.limits[tp], limit)
@@ -34,6 +37,9 @@ func (m *missingLogs) findLimits(l *loader, saved map[protocol.TopicPartition]Ev
 	}
 	for tp, e := range saved {
 		note(tp, e.Limit)
+		if e.isLossWithoutReboot() {
+			m.lostOtherwise[tp] = true
+		}
 	}
 	for dir, offsets := range l.onDisk {
 		if !dir.online() {
@@ -41,6 +47,11 @@ func (m *missingLogs) findLimits(l *loader, saved map[protocol.TopicPartition]Ev
 		}
 		for tp, limit := range l.limits[dir].limits {
 			note(tp, limit)
+		}
+		for tp, synced := range offsets[recoveryPoints] {
+			if synced > 0 && l.table.get(tp) == nil {
+				m.lostOtherwise[tp] = true
+			}
 		}
 		for tp := range offsets[highWatermarks] {
 			limit := max(l.limitOf(tp), saved[tp].Limit)
@@ -54,5 +65,5 @@ func (m *missingLogs) evidence(tp protocol.TopicPartition) Evidence {
 	if m.mayLackDisk && !hasTrace {
 		return Evidence{Doubt: replicastatus.Missing, Limit: replicastatus.NoLimit}
 	}
-	return Evidence{Doubt: replicastatus.Missing, AfterReboot: m.afterReboot, Limit: limit}
+	return Evidence{Doubt: replicastatus.Missing, AfterReboot: m.afterReboot && !m.lostOtherwise[tp], Limit: limit}
 }

@@ -29,7 +29,7 @@ import (
 //
 // Each input line is the log of a replica that has responded. The limit of a wait is five minutes.
 //
-//	BROKER: END [epochs=EPOCH@OFFSET,…] [committed=N] [waited=DURATION] [rebooted|short|missing]
+//	BROKER: END [epochs=EPOCH@OFFSET,…] [committed=N] [waited=DURATION] [rebooted|short|missing] [after-reboot] [limit=N|limit=none]
 //
 // Without epochs, all records are of epoch 0. "epochs=" is a log of Kafka, which does not tell them.
 func TestScenarios(t *testing.T) {
@@ -121,6 +121,12 @@ func logOf(t *testing.T, words []string) logend.Log {
 			log.Committed = number(t, value)
 		case name == "waited":
 			log.Waited, err = time.ParseDuration(value)
+		case word == "limit=none":
+			log.Limit = replicastatus.NoLimit
+		case name == "limit":
+			log.Limit = number(t, value)
+		case name == "after-reboot":
+			log.AfterReboot = true
 		case doubts[name] != replicastatus.NoDoubt:
 			log.Doubt = doubts[name]
 		default:

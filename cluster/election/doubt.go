@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -48,11 +49,10 @@ func (p *Partition) waitOrGiveUp(responded, absent []int32) Decision {
 	remaining := p.WaitLimit - p.waited()
 	operatorSkipsWait := p.Unclean && !slices.ContainsFunc(absent, p.available)
 	if !operatorSkipsWait {
-		best := p.mostComplete(responded)
-		if !p.mayBeComplete(best) {
-			return Decision{Absent: absent} // records are certainly missing, so the wait has no limit
+		if !p.lacksOnlyTail(p.mostComplete(responded)) {
+			return Decision{Absent: absent} // any number of records may be missing, so the wait has no limit
 		}
-		if remaining > 0 { // no loss is proven, so the wait ends after p.WaitLimit
+		if remaining > 0 {
 			return Decision{Absent: absent, Limited: true, Remaining: remaining}
 		}
 	}
@@ -66,29 +66,15 @@ func (p *Partition) isIntact(id int32) bool {
 	return p.hasResponded(id) && p.hadAllCommitted(id) && p.Logs[id].Doubt == replicastatus.NoDoubt
 }
 
-// mayBeComplete reports whether the log of the replica best may have all committed records. That is the case if:
-//
-//   - best is not known to have lost records,
-//   - among the replicas that once had all committed records, at least one may still have them all, and
-//   - best's log reaches the high watermark of each of these replicas.
-func (p *Partition) mayBeComplete(best int32) bool {
-	if p.Logs[best].Doubt.Proven() {
-		return false
-	}
-	someHasNoProvenLoss := false
-	for id, log := range p.Logs {
-		if !p.hadAllCommitted(id) {
-			continue
-		}
-		if log.Committed > p.Logs[best].End.Offset {
-			return false
-		}
-		if !log.Doubt.Proven() {
-			someHasNoProvenLoss = true
-		}
-	}
-	return someHasNoProvenLoss
+// lacksOnlyTail reports whether the log of the replica best lacks no more than a reboot takes: the records that were not synced. That
+// needs a replica that once had all committed records, and has suffered nothing worse.
+func (p *Partition) lacksOnlyTail(best int32) bool {
+	vouches := func(id int32) bool { return p.hasResponded(id) && p.hadAllCommitted(id) && !isDamaged(p.Logs[id]) }
+	return !isDamaged(p.Logs[best]) && slices.ContainsFunc(p.Replicas, vouches)
 }
+
+// isDamaged reports whether a log has lost records that no reboot explains, as with an empty disk.
+func isDamaged(log logend.Log) bool { return log.Doubt.Proven() && !log.AfterReboot }
 
 // waited returns how long the partition has waited for absent replicas, including the time under earlier leaders.
 func (p *Partition) waited() (longest time.Duration) {

@@ -30,7 +30,7 @@ type Log struct {
 	// Limit bounds the offsets that the log may have lost: all that the replica has acknowledged are below it, or below End. It is
 	// replicastatus.NoLimit if the replica does not know that.
 	Limit int64
-	// AfterReboot means that the replica's host has restarted without a clean stop. That can also explain a stronger Doubt than Rebooted.
+	// AfterReboot means that the replica's host has restarted without a clean stop, and that this explains the Doubt.
 	AfterReboot bool
 }
 
