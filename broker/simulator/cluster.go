@@ -23,6 +23,8 @@ type Config struct {
 	Seed       uint64            // chooses the delays of the network, and all that Random returns
 	Logger     *slog.Logger      // nil for none
 	Properties map[string]string // of all brokers; they override MemberProperties
+	// Embedded lets the only broker use its embedded ZooKeeper. The cluster's ZooKeeper then does not run.
+	Embedded bool
 }
 
 // Cluster has brokers, a ZooKeeper and clients. Each of them has its own host on a network that can fail.
@@ -40,12 +42,13 @@ type Cluster struct {
 	// Login does the TLS handshake or the authentication on each connection of NewWire. The test sets it if its listeners need that.
 	Login func(context.Context, net.Conn) (net.Conn, error)
 
-	seed    uint64
-	logger  *slog.Logger
-	roles   *roles
-	groups  *Groups        // nil unless NewGroups was called
-	running sync.WaitGroup // the goroutines that Close waits for
-	closing chan struct{}  // closed when Close begins
+	seed     uint64
+	embedded bool // see Config.Embedded
+	logger   *slog.Logger
+	roles    *roles
+	groups   *Groups        // nil unless NewGroups was called
+	running  sync.WaitGroup // the goroutines that Close waits for
+	closing  chan struct{}  // closed when Close begins
 
 	clientsTroubled atomic.Bool  // a random fault is between a broker and the clients
 	healedAt        atomic.Int64 // when the random faults last ended, in Unix nanoseconds
@@ -57,16 +60,19 @@ func New(t *testing.T, cfg Config) *Cluster {
 	t.Helper()
 	logger := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	c := &Cluster{
-		journal: &journal{began: time.Now(), logger: logger},
-		T:       t,
-		Net:     simnet.New(cfg.Seed),
-		seed:    cfg.Seed,
-		logger:  logger,
-		closing: make(chan struct{}),
+		journal:  &journal{began: time.Now(), logger: logger},
+		T:        t,
+		Net:      simnet.New(cfg.Seed),
+		seed:     cfg.Seed,
+		embedded: cfg.Embedded,
+		logger:   logger,
+		closing:  make(chan struct{}),
 	}
 	c.roles = newRoles(c.journal)
 	c.ZooKeeper = &ZooKeeper{cluster: c, store: zkserver.NewMemStore()}
-	c.ZooKeeper.Start()
+	if !cfg.Embedded {
+		c.ZooKeeper.Start()
+	}
 	c.Clients = c.Net.Process(ClientHost)
 	for range cfg.Brokers {
 		c.AddNode(cfg.Properties)

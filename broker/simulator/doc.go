@@ -18,7 +18,8 @@
 //   - [NewHost] runs one broker with the embedded ZooKeeper. The test can fill or break its disk, and start a broker on the
 //     state after a crash. Hosts on one network can also form a cluster, see [HostZooKeeper].
 //   - [New] returns a cluster for random faults. The test starts its nodes and clients, plays a schedule, and ends with
-//     [Cluster.Close] and [Cluster.Report]. TestClusterInBubble in package broker is an example.
+//     [Cluster.Close] and [Cluster.Report]. TestClusterInBubble in package broker is an example. Package blackout
+//     cuts the power of such a cluster under load.
 //
 // # Words
 //

@@ -48,7 +48,7 @@ func (n *Node) Kill() {
 		return
 	}
 	n.process.net.Kill()
-	n.Disk = n.Disk.Kill()
+	n.process.store.detach(func() { n.Disk = n.Disk.Kill() })
 	n.process.cancel()
 	n.process = nil
 }
@@ -59,10 +59,21 @@ func (n *Node) PowerOff(rnd *rand.Rand) {
 		return
 	}
 	n.process.net.PowerOff()
-	n.Disk = n.Disk.Crash(rnd)
+	n.process.store.detach(func() { n.Disk = n.Disk.Crash(rnd) })
 	n.Boots++
 	n.process.cancel()
 	n.process = nil
+}
+
+// writeBackDelay is how long Linux keeps written data in memory, by default.
+const writeBackDelay = 30 * time.Second
+
+// PowerOffLikeLinux is PowerOff on a host that writes data back by itself. Each file can lose only its last 30 s or less.
+func (n *Node) PowerOffLikeLinux(rnd *rand.Rand) {
+	if n.process != nil {
+		n.Disk.WriteBackOld(rnd, writeBackDelay)
+		n.PowerOff(rnd)
+	}
 }
 
 // Terminate is SIGTERM. It does not wait for the end of the process, which can take long.
@@ -112,7 +123,11 @@ func (n *Node) awaitEnd() {
 
 // allProperties returns the properties of the node's broker.
 func (n *Node) allProperties() map[string]string {
-	return merged(map[string]string{"log.dirs": "/a"}, MemberProperties(int(n.ID)), n.properties)
+	all := merged(map[string]string{"log.dirs": "/a"}, MemberProperties(int(n.ID)), n.properties)
+	if n.cluster.embedded {
+		all["zookeeper.connect"] = "embedded"
+	}
+	return all
 }
 
 // MainLog returns a replica of the main topic, or nil.

@@ -24,6 +24,7 @@ type process struct {
 	boot    int
 	fs      vfs.FS
 	net     *simnet.Process
+	store   *embeddedStore
 	broker  atomic.Pointer[Broker] // nil unless the broker has started and runs
 
 	cancel     context.CancelFunc // stops the broker
@@ -38,6 +39,7 @@ func startProcess(n *Node) *process {
 		node:    n,
 		boot:    n.Boots,
 		net:     n.cluster.Net.Process(n.Name()),
+		store:   &embeddedStore{MemStore: n.cluster.ZooKeeper.store},
 		cancel:  cancel,
 		ended:   make(chan struct{}),
 	}
@@ -124,6 +126,9 @@ func (p *process) env() broker.Env {
 		FileID:   func(path string) (string, error) { return fmt.Sprint(p.boot, path), nil },
 		Hostname: func(context.Context) string { return p.node.Name() },
 		OpenZooKeeperStore: func(string) (zkserver.Store, error) {
+			if p.cluster.embedded {
+				return p.store, nil
+			}
 			return nil, errors.New("ZooKeeper is elsewhere")
 		},
 		Logger: p.cluster.logger.With("on", p.node.ID),

@@ -59,11 +59,16 @@ func (z *ZooKeeper) serve(process *simnet.Process, address string) {
 }
 
 // Stop kills the server, unless it is stopped.
-func (z *ZooKeeper) Stop() {
+func (z *ZooKeeper) Stop() { z.end((*simnet.Process).Kill) }
+
+// PowerOff is like Stop, but the server's clients get no error.
+func (z *ZooKeeper) PowerOff() { z.end((*simnet.Process).PowerOff) }
+
+func (z *ZooKeeper) end(how func(*simnet.Process)) {
 	if z.process == nil {
 		return
 	}
-	z.process.Kill()
+	how(z.process)
 	z.process = nil
 	if err := z.server.Stop(context.Background()); err != nil {
 		z.cluster.T.Error(err)

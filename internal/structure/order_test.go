@@ -46,7 +46,7 @@ var layers = []string{
 
 	"brokertest",
 
-	"broker/simulator",
+	"broker/simulator broker/simulator/blackout",
 	"broker broker/internal/integration",
 	"broker/internal/inspect",
 	"broker/bucketrestore broker/internal/consoleclient broker/internal/control broker/internal/lifecycle broker/internal/logincheck broker/internal/withdraw broker/internal/startup broker/zkaccess",

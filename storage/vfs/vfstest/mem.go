@@ -58,6 +58,7 @@ type nameOp struct {
 	toDir   *memNode // the same as fromDir, except in a rename between directories
 	added   string   // the name that is added to toDir, or ""
 	node    *memNode // the file or directory that loses or gets the name
+	at      time.Time
 }
 
 // dataOp is a write (if data is set), a truncation to off, or an allocation up to off.
@@ -65,6 +66,7 @@ type dataOp struct {
 	off      int64
 	data     []byte
 	allocate bool
+	at       time.Time
 }
 
 // NewMem returns an empty file system with 1 TiB of space.
@@ -152,7 +154,7 @@ func (m *Mem) add(dir *memNode, name string, node *memNode) {
 	m.used += nameCost(len(dir.names))
 	dir.names[name] = node
 	node.links++
-	m.pending = append(m.pending, nameOp{fromDir: dir, toDir: dir, added: name, node: node})
+	m.pending = append(m.pending, nameOp{fromDir: dir, toDir: dir, added: name, node: node, at: time.Now()})
 }
 
 // drop is the reverse of add.
@@ -161,7 +163,7 @@ func (m *Mem) drop(dir *memNode, name string) {
 	delete(dir.names, name)
 	m.used -= nameCost(len(dir.names))
 	m.unlink(node)
-	m.pending = append(m.pending, nameOp{fromDir: dir, removed: name, toDir: dir, node: node})
+	m.pending = append(m.pending, nameOp{fromDir: dir, removed: name, toDir: dir, node: node, at: time.Now()})
 }
 
 func (m *Mem) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
@@ -290,7 +292,7 @@ func (m *Mem) Rename(oldName, newName string) error {
 	to.names[newBase] = node
 	delete(from.names, oldBase)
 	m.used -= nameCost(len(from.names))
-	m.pending = append(m.pending, nameOp{fromDir: from, removed: oldBase, toDir: to, added: newBase, node: node})
+	m.pending = append(m.pending, nameOp{fromDir: from, removed: oldBase, toDir: to, added: newBase, node: node, at: time.Now()})
 	return nil
 }
 

@@ -80,8 +80,8 @@ func (m *Mem) write(n *memNode, p []byte, off int64) {
 	before := n.data.blocks()
 	n.data.writeAt(p, off)
 	m.used += n.data.blocks() - before
-	n.unsynced = append(n.unsynced, dataOp{off: off, data: slices.Clone(p)})
 	n.mtime = time.Now()
+	n.unsynced = append(n.unsynced, dataOp{off: off, data: slices.Clone(p), at: n.mtime})
 }
 
 func (f *memFile) Truncate(size int64) error {
@@ -114,8 +114,8 @@ func (m *Mem) truncate(n *memNode, size int64) {
 	before := n.data.blocks()
 	n.data.truncate(size)
 	m.used += n.data.blocks() - before
-	n.unsynced = append(n.unsynced, dataOp{off: size}) // a dataOp without data is a truncation
 	n.mtime = time.Now()
+	n.unsynced = append(n.unsynced, dataOp{off: size, at: n.mtime}) // a dataOp without data is a truncation
 }
 
 func (f *memFile) Sync() error {

@@ -1,5 +1,7 @@
 package vfstest
 
+import "time"
+
 // SetCapacity limits the file system to this number of bytes. As in ext4, space is used in blocks of 4 KiB (pageSize).
 // A file takes the blocks that were written or allocated. A directory takes one block, and a further one for every
 // namesPerBlock names. An operation that needs more space than is left fails with ErrNoSpace. A write first
@@ -64,7 +66,7 @@ func (c *content) blocks() int64 { return int64(len(c.pages)) * pageSize }
 func (m *Mem) allocate(node *memNode, size int64) bool {
 	room := int64(m.roomFor(node, int(size), 0))
 	before := node.data.blocks()
-	op := dataOp{off: room, allocate: true} // allocates the blocks up to room
+	op := dataOp{off: room, allocate: true, at: time.Now()} // allocates the blocks up to room
 	op.apply(&node.data)
 	m.used += node.data.blocks() - before
 	node.unsynced = append(node.unsynced, op) // until the next sync, a simulated crash may undo it

@@ -1,0 +1,83 @@
+package blackout
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// Each topic has one partition. Transactions write to the first four, beside other producers.
+const (
+	plainTopic       = "plain"
+	idempotentTopic  = "idempotent"
+	syncedTopic      = "synced"
+	otherSyncedTopic = "synced-too"
+	compactedTopic   = "compacted"
+	idleTopic        = "idle"
+	relayTopic       = "relay"
+	targetTopic      = "target"
+	jobsTopic        = "jobs"
+	deadLetterTopic  = "dlq.jobs"
+)
+
+// readTopics are the topics that consumers read. The others have the queue and the relay as their readers.
+var readTopics = []string{plainTopic, idempotentTopic, syncedTopic, otherSyncedTopic, compactedTopic, idleTopic, targetTopic, deadLetterTopic}
+
+// The relay needs a topic for failed copies. There are none, so the idle topic will do.
+var topicSettings = map[string]map[string]string{
+	syncedTopic:      {"flush.messages": "1"},
+	otherSyncedTopic: {"flush.messages": "1"},
+	compactedTopic:   {"cleanup.policy": "compact", "segment.bytes": "600", "min.cleanable.dirty.ratio": "0.01"},
+	relayTopic:       {relayconfig.Enable: "true", relayconfig.RoutePrefix + targetTopic: "#", relayconfig.FailedTopic: idleTopic},
+	deadLetterTopic:  {groupconfig.TopicEnable: "true"},
+}
+
+func areSynced(topics []string) bool {
+	return !slices.ContainsFunc(topics, func(topic string) bool { return topicSettings[topic]["flush.messages"] != "1" })
+}
+
+func isInternal(topic string) bool  { return strings.HasPrefix(topic, "__") }
+func isCompacted(topic string) bool { return topic == compactedTopic || isInternal(topic) }
+
+func partitionOf(topic string) protocol.TopicPartition { return protocol.TopicPartition{Topic: topic} }
+func at(topic string, offset int64) place              { return place{partitionOf(topic), offset} }
+
+// createTopics creates all topics, each with a replica on every broker.
+func (s *site) createTopics() error {
+	w := s.NewWire()
+	defer w.Close()
+	for _, topic := range slices.Concat(readTopics, []string{jobsTopic, relayTopic}) {
+		var replicas []int32
+		for _, i := range s.rnd.Perm(len(s.Nodes)) {
+			replicas = append(replicas, s.Nodes[i].ID)
+		}
+		if err := simulator.CreateAssignedTopic(w, topic, [][]int32{replicas}, topicSettings[topic]); err != nil {
+			return fmt.Errorf("topic %s: %w", topic, err)
+		}
+	}
+	return nil
+}
+
+func (s *site) configureQueue() error {
+	queue := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: queueName}
+	queue.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+		{Name: groupconfig.AutoOffsetReset, Value: &s.plan.queueStart},
+		{Name: groupconfig.DeadLetterTopic, Value: kmsg.StringPtr(deadLetterTopic)},
+		{Name: groupconfig.CopyRecord, Value: kmsg.StringPtr("true")},
+	}
+	w := s.NewWire()
+	defer w.Close()
+	resp, err := w.Ask(1, &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{queue}}, 1, requestTimeout)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode)
+}
