@@ -91,6 +91,10 @@ func topicFrom(broker values, mirrors, overrides map[string]string) *Topic {
 		LeaderThrottledReplicas:   v.list("leader.replication.throttled.replicas"),
 		FollowerThrottledReplicas: v.list("follower.replication.throttled.replicas"),
 	}
+	// A queue is done with a job once its dead letter is acknowledged, so a power failure must not take the letter.
+	if t.DeadLetters {
+		t.FlushMessages = 1
+	}
 	if v.string(maxDecompressedMessage) != noRecordLimit { // without a limit, the field stays 0
 		t.MaxRecordBytes = v.int32(maxDecompressedMessage)
 	}

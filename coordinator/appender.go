@@ -98,7 +98,8 @@ func (a *appender) enqueue(e resultReceiver, writes []Write, inCallback bool) en
 		return nothingToDo
 	}
 	a.busy = true
-	if inCallback || a.log.Hangs(a.partition) { // a hanging disk must not block the caller
+	waitsForDisk := writes[0].Kind().Synced || a.log.Hangs(a.partition) // that must not block the caller
+	if inCallback || waitsForDisk {
 		a.spawn(func() {
 			growstack.ForAppend() // grows the new goroutine's stack once, instead of in several steps
 			a.run()

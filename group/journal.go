@@ -49,6 +49,7 @@ type journalPosition uint64
 
 type journalRecord struct {
 	key, value []byte // value is nil in a tombstone
+	synced     bool   // it must survive a power failure
 	endsStep   bool   // it is the last record of its step
 }
 
@@ -79,6 +80,12 @@ func (j *journal) add(key, value []byte) {
 		j.writeAt = time.Time{}
 	}
 	j.push(key, value)
+}
+
+// addSynced is like add, but the record's write survives a power failure.
+func (j *journal) addSynced(key, value []byte) {
+	j.add(key, value)
+	j.queue[len(j.queue)-1].synced = true
 }
 
 // mayDelay reports whether addLater may be called. That is so if the queue is empty or has only

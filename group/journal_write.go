@@ -20,8 +20,9 @@ func (w *journalWrite) Size() (n int) {
 	return n
 }
 
-// Kind returns the ordinary kind of write, which is part of no transaction.
-func (w *journalWrite) Kind() coordinator.Kind { return coordinator.Kind{} }
+func (w *journalWrite) Kind() coordinator.Kind {
+	return coordinator.Kind{Synced: slices.ContainsFunc(w.records, func(r journalRecord) bool { return r.synced })}
+}
 
 func (w *journalWrite) AppendTo(b *coordinator.BatchBuilder) {
 	for _, r := range w.records {

@@ -77,6 +77,7 @@ func (s *shareMembership) heartbeat(now time.Time, r *ShareHeartbeat, response *
 		return errLoading
 	}
 	defer s.journal.flush(now, fx)
+	s.noteStateLeaders(view)
 	if r.Epoch == leaveEpoch {
 		s.remove(m, reasonLeft, fx)
 		response.result.Epoch = leaveEpoch

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
@@ -30,6 +31,24 @@ func (s *shareMembership) initialize(now time.Time, subscriptions []shareSubscri
 		return
 	}
 	s.startInitialization(now, subscriptions, free, fx)
+}
+
+// noteStateLeaders makes the next job initialize all partitions if a share coordinator has changed. After an unclean election it may
+// lack states, and their partitions would deliver nothing for as long as the group has members.
+func (s *shareMembership) noteStateLeaders(view *cluster.Snapshot) {
+	t, exists := view.Topic(protocol.ShareGroupStateTopic)
+	if !exists {
+		return
+	}
+	var epochs int64
+	for i := range t.Partitions {
+		epochs += int64(t.Partitions[i].LeaderEpoch)
+	}
+	if epochs != s.states.stateLeaderEpochs {
+		s.states.stateLeaderEpochs = epochs
+		s.states.initializeAllAgain = true
+		s.topicsStale = true
+	}
 }
 
 // startInitialization lists the new partitions of the subscribed topics, and starts a job for all that need a state. A topic's new
@@ -95,8 +114,6 @@ func (states *shareStates) addToInitialization(job *shareJob, t *cluster.Topic) 
 		partitions = slices.Concat(partitions, listed.initialized)
 	}
 	for _, n := range partitions {
-		// A new partition starts at 0 if it was added after the group began to use the topic. Any other partition gets no offset,
-		// which leaves the choice to share.auto.offset.reset.
 		offset := listed.startOffset(n)
 		job.partitions = append(job.partitions, ShareOffset{Topic: t.Name, TopicID: t.ID, Partition: n, Offset: offset})
 	}

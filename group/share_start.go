@@ -24,10 +24,11 @@ import (
 // maxMissingTopics limits shareStates.missingTopics. The oldest names are dropped.
 const maxMissingTopics = 100
 
-// startOffset returns the start offset for a new state of a partition. It is 0 for an added partition that is initialized for the
-// first time. Otherwise it is state.NoOffset, which leaves the choice to share.auto.offset.reset.
+// startOffset returns the start offset for a new state of a partition. It is 0 for an added partition. It is also 0 for an
+// initialized one: that gets a new state only if its old one is lost, and any record may then be unfinished. Otherwise it is
+// state.NoOffset, which leaves the choice to share.auto.offset.reset.
 func (t *shareTopicState) startOffset(partition int32) int64 {
-	if partition >= t.firstAdded && !hasSorted(t.initialized, partition) {
+	if partition >= t.firstAdded || hasSorted(t.initialized, partition) {
 		return 0
 	}
 	return state.NoOffset

@@ -17,8 +17,9 @@ type shareStates struct {
 	revision      uint32 // grows with each change, so that the coordinator updates its index of the groups by topic
 	// initializeAllAgain makes the next job initialize all subscribed partitions, even those that are listed as initialized. That
 	// leaves existing states unchanged, and recreates states that were lost together with __share_group_state. It is set when the
-	// group is loaded, when it gets its first member, and after a failed initialization.
+	// group is loaded, when it gets its first member, after a failed initialization, and by noteStateLeaders.
 	initializeAllAgain bool
+	stateLeaderEpochs  int64 // the sum of the leader epochs of __share_group_state, as of the last heartbeat
 
 	job          *shareJob     // the job that is under way, or nil
 	retryAt      time.Time     // after a failed job, the group starts no job of its own before this time; otherwise zero
@@ -47,10 +48,12 @@ func (states *shareStates) isInitializingNewPartitions() bool {
 	return states.job != nil && states.job.hasNewPartitions
 }
 
-// writePartitionList queues the record that stores the listed partitions and the missing topics.
+// writePartitionList queues the record that stores the listed partitions and the missing topics. It is synced, because it
+// decides where the group begins in partitions that are created later.
 func (s *shareMembership) writePartitionList() {
 	s.states.recount()
-	s.journal.add(groupKey(keySharePartitions, s.groupID), encodeSharePartitions(s.states.listedTopics, s.states.missingTopics...))
+	value := encodeSharePartitions(s.states.listedTopics, s.states.missingTopics...)
+	s.journal.addSynced(groupKey(keySharePartitions, s.groupID), value)
 }
 
 // forgetDeletedTopics moves the topics that no longer exist from the listed partitions to the

@@ -124,7 +124,7 @@ func TestLostShareStatesAreMadeAgain(t *testing.T) {
 		is(t, "alter", l.alter("t", 1, 6), nil)
 		l.states.Delete(l.key("t", 1), func(error) {})
 		l.beat("2 t[0 1]", "a", 0, "t")
-		l.same("offsets", l.offsets(), "t-0:5 t-1:-1")
+		l.same("offsets", l.offsets(), "t-0:5 t-1:0")
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -72,6 +73,9 @@ func (f *fetcher) applyData(fp *fetchedPartition, resp *kmsg.FetchResponseTopicP
 		return
 	}
 	lagBefore := fp.partition.copier.lag.Load() // how many committed records the log lacked before this response
+	if fp.partition.internal && record.AnyWantsSync(resp.RecordBatches) {
+		fp.wantsSync = true
+	}
 	if err := f.appendRecords(fp, resp); err != nil {
 		f.handleResult(fp, err)
 		return
@@ -149,7 +153,7 @@ func (f *fetcher) handleResult(fp *fetchedPartition, err error) {
 		if fp.partition.copier.failing.Load() { // the load avoids a write in the common case
 			fp.partition.copier.failing.Store(false)
 		}
-		if fp.role.unsynced() || fp.role.needsCover() {
+		if fp.wantsSync || fp.role.unsynced() || fp.role.needsCover() {
 			f.unsynced = append(f.unsynced, fp)
 		}
 		if fp.role.position() != fp.sentPosition {
@@ -192,7 +196,7 @@ func (f *fetcher) sync() {
 	}
 	errs := make([]error, len(f.unsynced))
 	forEach(len(f.unsynced), f.pool.sizes.Workers, func(i int) {
-		errs[i] = f.unsynced[i].role.makeAcknowledgeable()
+		errs[i] = f.unsynced[i].makeAcknowledgeable()
 	})
 	for i, fp := range f.unsynced {
 		if errs[i] != nil {
@@ -201,4 +205,14 @@ func (f *fetcher) sync() {
 	}
 	clear(f.unsynced)
 	f.unsynced = f.unsynced[:0]
+}
+
+// makeAcknowledgeable is that of the role, but also syncs a batch that a coordinator has marked.
+func (fp *fetchedPartition) makeAcknowledgeable() error {
+	if !fp.wantsSync {
+		return fp.role.makeAcknowledgeable()
+	}
+	err := fp.role.log.Flusher.Sync(fp.role.log.EndOffset())
+	fp.wantsSync = err != nil
+	return err
 }

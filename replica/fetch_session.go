@@ -58,6 +58,7 @@ type fetchedPartition struct {
 	inSession     bool          // the partition is in the leader's session
 	inNextRequest bool          // the next request must name the partition
 	catchingUp    bool          // it copies a backlog, as after a reassignment, and the fetcher limits its speed (catch_up.go)
+	wantsSync     bool          // the log has an unsynced batch with the mark record.SyncSequence
 	failures      int           // consecutive failures
 	fullDisk      fullDiskTimer // measures how long a full disk has refused the partition's records
 

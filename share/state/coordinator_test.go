@@ -149,6 +149,7 @@ func TestFailedWriteIsOverwritten(t *testing.T) {
 		result := begin(func(done func(error)) {
 			c.Serve(&Request{Op: OpDelete, Key: key, Respond: func(r Result) { done(r.Err) }})
 		})
+		synctest.Wait()
 		l.log.Acknowledge(kerr.RequestTimedOut, false)
 		l.is("delete", <-result, kerr.CoordinatorNotAvailable)
 		l.write(c, key, 4)

@@ -1,0 +1,24 @@
+package record
+
+// SyncSequence marks a coordinator's batch that each replica syncs before it acknowledges the batch. It is the base sequence of a
+// batch without a producer id, where that field has no other meaning.
+const SyncSequence int32 = 1
+
+// WantsSync reports whether the batch has the mark SyncSequence. It needs only the header.
+func (b Batch) WantsSync() bool {
+	return b.Magic() >= 2 && !b.HasProducerID() && b.BaseSequence() == SyncSequence
+}
+
+// AnyWantsSync reports whether one of the complete batches in data has the mark SyncSequence.
+func AnyWantsSync(data []byte) bool {
+	for {
+		entry, rest, err := NextEntry(data)
+		if err != nil {
+			return false
+		}
+		if entry.WantsSync() {
+			return true
+		}
+		data = rest
+	}
+}
