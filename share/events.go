@@ -3,7 +3,6 @@ package share
 import (
 	"github.com/gracchus-mq/gracchus/share/internal/machine"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
-	"github.com/gracchus-mq/gracchus/share/state"
 )
 
 // This file passes events to the state machine of a share-partition: its life cycle, appends, waiting fetches, responses of
@@ -137,10 +136,11 @@ func (p *partition) awaitsCoordinator() bool {
 	return p.machine.AwaitsCoordinator(p.manager.now())
 }
 
-func (p *partition) loadDone(token requestToken, stored state.State, leaderEpoch int32, err error) {
+func (p *partition) loadDone(token requestToken, result loaded, err error) {
 	p.mu.Lock()
 	defer p.unlockAndRunEffects()
-	p.machine.LoadDone(token, stored, leaderEpoch, err, p.input())
+	p.gaps = result.gaps
+	p.machine.LoadDone(token, result.stored, result.leaderEpoch, err, p.input())
 }
 
 // checkDone takes the response to a check, which asks the share coordinator whether the loaded state is still valid.

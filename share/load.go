@@ -8,6 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share/state"
 )
@@ -61,16 +62,23 @@ func hasStartOffset(ctx context.Context, store Store, key state.Key) (bool, erro
 	return start != state.NoOffset, nil
 }
 
-// load returns the stored state of the share-partition that s describes, and the leader epoch with which it was read.
-func (s *source) load(ctx context.Context) (stored state.State, leaderEpoch int32, err error) {
+// loaded is the result of a load.
+type loaded struct {
+	stored      state.State
+	leaderEpoch int32       // with which the state was read
+	gaps        record.Gaps // of the log, from the start offset on
+}
+
+// load returns the stored state of the share-partition that s describes.
+func (s *source) load(ctx context.Context) (loaded, error) {
 	for {
-		leaderEpoch, _ = s.leadership.Partition().Leads()
+		leaderEpoch, _ := s.leadership.Partition().Leads()
 		stored, again, err := s.loadOnce(ctx, leaderEpoch)
 		if err != nil {
-			return stored, leaderEpoch, err
+			return loaded{}, err
 		}
 		if !again {
-			return stored, leaderEpoch, nil
+			return s.archiveLostJobs(ctx, loaded{stored: stored, leaderEpoch: leaderEpoch})
 		}
 	}
 }
@@ -126,7 +134,8 @@ func (s *source) resetIfPastLogEnd(ctx context.Context, stored state.State, logE
 	if end <= logEnd { // the usual case: the state fits the log
 		return false, nil
 	}
-	// The log has lost records. New records will reuse their offsets, and the old state could mark them as done. So reset the state.
+	// The log has lost records, and has no gap in their place, as after a restore to new disks. New records will reuse their offsets,
+	// and the old state could mark them as done. So reset the state.
 	start := min(stored.StartOffset, logEnd)
 	s.warn("the state of a share-partition is past the end of its log, so the group goes back",
 		"state_end", end, "log_end", logEnd, "start_offset", start)
@@ -140,7 +149,10 @@ func (s *source) storeFirstOffset(ctx context.Context, stateEpoch, leaderEpoch i
 	if err != nil {
 		return err
 	}
-	u := state.Update{StateEpoch: stateEpoch, LeaderEpoch: leaderEpoch, StartOffset: start}
+	return s.write(ctx, state.Update{StateEpoch: stateEpoch, LeaderEpoch: leaderEpoch, StartOffset: start})
+}
+
+func (s *source) write(ctx context.Context, u state.Update) error {
 	return await(ctx, func(done func(error)) {
 		s.cfg.Store.Write(s.key, u, func(_ bool, err error) { done(err) })
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share/internal/machine"
@@ -65,7 +66,8 @@ type partition struct {
 
 	mu      sync.Mutex // each event takes it, and releases it with unlockAndRunEffects
 	machine stateMachine
-	bytes   int64 // the memory of the state machine
+	gaps    record.Gaps // as of the last load
+	bytes   int64       // the memory of the state machine
 	timer   *time.Timer
 	timerAt time.Duration // when the timer fires, or queue.Never
 }
@@ -122,6 +124,7 @@ func (p *partition) input() machine.Input {
 		return in
 	}
 	in.AwaitsDownload = p.downloadWait.isActive()
+	in.Gaps = p.gaps
 	in.LogStart = log.StartOffset()
 	in.LogEnd = log.HighWatermark()
 	if in.Rules.ReadCommitted {
@@ -238,6 +241,6 @@ func (p *partition) runLoad(token requestToken) {
 	if err := async.Sleep(p.manager.ctx, token.Start-p.manager.now()); err != nil {
 		return // the broker stops
 	}
-	stored, leaderEpoch, err := p.load(p.manager.ctx)
-	p.loadDone(token, stored, leaderEpoch, err)
+	result, err := p.load(p.manager.ctx)
+	p.loadDone(token, result, err)
 }

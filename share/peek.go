@@ -83,7 +83,12 @@ func provisionalJobs(ctx context.Context, l replica.Leadership, rules *queue.Rul
 	if !q.Wants(sharestatus.JobReady) {
 		return found, nil // before the first fetch all jobs are ready, so the query matches none
 	}
-	for offset := max(start, q.From); offset < end && len(found.Jobs) < q.Limit; offset++ {
+	start = max(start, q.From)
+	gaps, err := log.Gaps(start)
+	if err != nil {
+		return found, err
+	}
+	for offset := gaps.Skip(start); offset < end && len(found.Jobs) < q.Limit; offset = gaps.Skip(offset + 1) {
 		found.Jobs = append(found.Jobs, sharestatus.Job{Offset: offset, State: sharestatus.JobReady})
 	}
 	return found, nil

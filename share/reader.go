@@ -26,6 +26,7 @@ type logReader struct {
 	// compressed batch could put millions of records in flight.
 	maxExcess     int64
 	expiredBefore int64   // records with an earlier timestamp have expired; in ms since 1970, or 0 without a TTL
+	maxExpired    int64   // limits expiredCount
 	expiredCount  int64   // the number of expired records that the read has found
 	isJobQueue    bool    // the group has settings for jobs, such as an order by key, so its offsets are often scattered
 	trim          trimmer // cuts the batches of a job queue down to the records that the fetch takes
@@ -48,8 +49,8 @@ func (rd *logReader) read(
 	log *commitlog.Log, lookup *machine.Lookup, limits *acquireLimits, rules *queue.Rules,
 ) (*selection, []Part, error) {
 	rd.selected.reset()
-	rd.setLimits(lookup, limits, rules)
 	rd.begin(log, lookup, rules)
+	rd.setLimits(lookup, limits, rules)
 	err := rd.selectRuns(lookup, limits)
 	rd.keepCurrentIfTaken() // in a job queue, the last batch is not in the response yet
 	batches := rd.finish()
@@ -73,6 +74,9 @@ func (rd *logReader) setLimits(lookup *machine.Lookup, limits *acquireLimits, ru
 		rd.rangeSize = limits.batchSize
 		rd.maxExcess = int64(rules.MaxRecordLocks)
 	}
+	if limits.findsExpiredOnly {
+		rd.maxExpired = lookup.MaxRecords
+	}
 	rd.isJobQueue = rules.IsJobQueue()
 	rd.trim.maxParts = limits.files // each part can keep a file open until the response is sent
 	if limits.responseIsEmpty {
@@ -86,6 +90,7 @@ func (rd *logReader) setLimits(lookup *machine.Lookup, limits *acquireLimits, ru
 func (rd *logReader) begin(log *commitlog.Log, lookup *machine.Lookup, rules *queue.Rules) {
 	rd.expiredBefore = expiryTime(rules)
 	rd.expiredCount = 0
+	rd.maxExpired = maxExpired
 	rd.decoder.start = lookup.Start
 	rd.scanner.begin(log, lookup.LogEnd, rules.ReadCommitted)
 }
@@ -111,7 +116,7 @@ func (rd *logReader) selectRuns(lookup *machine.Lookup, limits *acquireLimits) e
 			if wanted <= 0 && !continuesBatch {
 				return nil
 			}
-			if runCount == maxRunsPerRead || rd.expiredCount >= maxExpired {
+			if runCount == maxRunsPerRead || rd.expiredCount >= rd.maxExpired {
 				return nil
 			}
 			run, ok, err := rd.selectFirstRun(rest, wanted, limits)

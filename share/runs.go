@@ -33,7 +33,7 @@ func (rd *logReader) isExpired(timestamp int64) bool {
 // firstRun returns the run that begins at r.First. The scanner must be at the first batch that ends at r.First or later. The run
 // never extends beyond r or beyond that batch. maxToDeliver limits the length of a run of records to deliver.
 //
-// The caller makes sure that the limits allow one record: maxToDeliver is positive, and rd.expiredCount is below maxExpired.
+// The caller makes sure that the limits allow one record: maxToDeliver is positive, and rd.expiredCount is below rd.maxExpired.
 func (rd *logReader) firstRun(r Range, maxToDeliver int64) (run queue.LogRange, err error) {
 	b := &rd.scanner.current
 	if r.First < b.first { // compaction has removed whole batches
@@ -67,7 +67,7 @@ func (rd *logReader) uniformRun(timestamp int64, r Range, maxToDeliver int64) qu
 	run := queue.LogRange{Range: r, Expired: rd.isExpired(timestamp)}
 	maxLength := maxToDeliver
 	if run.Expired {
-		maxLength = maxExpired - rd.expiredCount
+		maxLength = rd.maxExpired - rd.expiredCount
 	}
 	run.Last = min(r.Last, r.First+maxLength-1)
 	return run

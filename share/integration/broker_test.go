@@ -121,7 +121,11 @@ func (c *cluster) work(members int, handle func(*kgo.Record) kgo.AckStatus, opti
 		running.Go(func() {
 			defer client.Close()
 			for ctx.Err() == nil {
-				client.PollFetches(ctx).EachRecord(func(r *kgo.Record) { r.Ack(handle(r)) })
+				fetches := client.PollFetches(ctx)
+				fetches.EachRecord(func(r *kgo.Record) { r.Ack(handle(r)) })
+				if fetches.Err() != nil && ctx.Err() == nil {
+					time.Sleep(10 * time.Millisecond) // the client would repeat the fetch at once, and the clock would stand still
+				}
 			}
 		})
 	}

@@ -3,6 +3,7 @@ package machine
 import (
 	"time"
 
+	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
@@ -16,10 +17,11 @@ type Input struct {
 	Rules *queue.Rules
 	// The group may read the offsets from LogStart to below LogEnd.
 	LogStart, LogEnd int64
-	LogErr           error // the leadership has ended, and the offsets are unknown
-	MemoryExceeded   bool  // the share-partition has reached its limit of the broker's memory
-	AwaitsDownload   bool  // the next records are still being downloaded from tiered storage
-	KeepStateSmall   bool  // the share coordinator may run an older release, which stores only small states
+	Gaps             record.Gaps // the gaps of the log, as of the last load
+	LogErr           error       // the leadership has ended, and the offsets are unknown
+	MemoryExceeded   bool        // the share-partition has reached its limit of the broker's memory
+	AwaitsDownload   bool        // the next records are still being downloaded from tiered storage
+	KeepStateSmall   bool        // the share coordinator may run an older release, which stores only small states
 }
 
 // Effects is what the caller must do after an event.

@@ -29,7 +29,7 @@ func (m *Machine[F, A]) Report(in Input) (r Report, ok bool) {
 	// lower limits, so that a share coordinator of an older release can store its state.
 	m.queue.KeepStateSmall = in.KeepStateSmall
 	origin := m.origin() // the queue's times are durations since this wall-clock time
-	neverDelivered := max(0, in.LogEnd-m.queue.End())
+	neverDelivered := m.queue.Gaps.Between(m.queue.End(), in.LogEnd)
 	n := m.queue.Counts()
 	c := m.queue.Counters
 	r.Counters = c

@@ -115,6 +115,7 @@ func (m *Machine[F, A]) LoadDone(t Token[A], stored state.State, leaderEpoch int
 	case t.generation != m.generation: // a late response is ignored
 	case err == nil:
 		m.queue = queue.New(stored, in.Rules, in.Now, m.origin)
+		m.queue.Gaps = in.Gaps
 		m.store.stateEpoch = stored.StateEpoch
 		m.store.leaderEpoch = leaderEpoch
 		m.lease.renew(t.Start, in.Now)

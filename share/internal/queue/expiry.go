@@ -15,7 +15,8 @@ import (
 // maxOldest limits the records that Oldest returns.
 const maxOldest = 1000
 
-// Oldest returns the lowest offsets below upTo that can expire. Call ExpireRecords next; no fetch may acquire in between.
+// Oldest returns the lowest offsets below upTo that can expire. At most MaxRecords of their records may. Call ExpireRecords next; no
+// fetch may acquire in between.
 //
 // A queue that keeps the order of each key offers new records only when it knows their keys. So its result may have NeedsKeys instead of
 // offsets. Then read the keys from the log, pass them to AddKeys, and call Oldest again.
@@ -34,8 +35,12 @@ func (q *Queue) Oldest(upTo int64, rules *Rules) Candidates {
 	} else if q.roomForNew(rules) > 0 { // a fetch could take new records too
 		candidates = append(candidates, Range{q.end, upTo - 1})
 	}
+	lowest := lowestOffsets(candidates, limit, upTo)
+	if n := len(lowest); n > 0 && lowest[n-1].First == q.end {
+		lowest[n-1].Last = upTo - 1 // MaxRecords limits the new records, so that one call can pass any number of offsets without one
+	}
 	return Candidates{
-		Ranges:     lowestOffsets(candidates, limit, upTo),
+		Ranges:     lowest,
 		MaxRecords: limit,
 		Exact:      true, // do not exceed MaxRecords to finish a record batch
 	}

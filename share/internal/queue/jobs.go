@@ -5,6 +5,8 @@ import (
 	"iter"
 	"slices"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
 // This file reports the unfinished records of a queue to operators, who call them jobs. Its functions change nothing, and can take
@@ -108,7 +110,7 @@ type Job struct {
 func (q *Queue) Jobs(from, logEnd int64, limit int, keep func(JobState) bool) []Job {
 	// Collect from three sources: the spans together with order.awaitingKeys, then the backlog, then the key index. Each source
 	// contributes up to limit jobs, because any of them may have all the lowest offsets.
-	list := jobList{from: from, keep: keep, now: q.now}
+	list := jobList{from: from, keep: keep, now: q.now, gaps: q.Gaps}
 
 	list.room = limit
 	for s := range q.spansAndAwaitingKeys() {
@@ -147,6 +149,7 @@ type jobList struct {
 	from int64
 	keep func(JobState) bool
 	now  time.Duration
+	gaps record.Gaps
 	room int // how many more jobs the list takes
 	jobs []Job
 }
@@ -156,7 +159,7 @@ func (l *jobList) add(first, last int64, job Job) {
 	if !l.keep(job.State) {
 		return
 	}
-	for offset := max(first, l.from); offset <= last && l.room > 0; offset++ {
+	for offset := l.gaps.Skip(max(first, l.from)); offset <= last && l.room > 0; offset = l.gaps.Skip(offset + 1) {
 		job.Offset = offset
 		l.jobs = append(l.jobs, job)
 		l.room--

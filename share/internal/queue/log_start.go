@@ -6,8 +6,8 @@ func (q *Queue) FollowLogStart(logStart int64, rules *Rules) (lost int64) {
 	if logStart <= q.start {
 		return 0
 	}
-	lost = max(logStart-q.end, 0) // the records that the queue has not reached yet
-	if q.order != nil {           // the queue delivers the records of each key one at a time
+	lost = q.Gaps.Between(q.end, logStart) // the records that the queue has not reached yet
+	if q.order != nil {                    // the queue delivers the records of each key one at a time
 		lost += q.followLogStartInOrder(logStart)
 	}
 	// The backlog has the records that wait for a retry.

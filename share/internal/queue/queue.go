@@ -6,6 +6,7 @@ import (
 	"unsafe"
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
 // Rules are the settings of the group. They may change between calls.
@@ -26,6 +27,8 @@ type Queue struct {
 	// KeepStateSmall means that the share coordinator may run an older release, which stores only small states. To keep the state
 	// small, waiting records then count towards the limit of locks, share.partition.max.record.locks.
 	KeepStateSmall bool
+	// Gaps has offsets that are known to have no records. They count towards no limit and in no report.
+	Gaps record.Gaps
 
 	start, end int64
 	spans      []span  // the records in flight, as sorted, disjoint ranges; a finished range stays until it is stored

@@ -49,7 +49,7 @@ func (q *Queue) roomForNew(rules *Rules) int64 {
 		return q.freeLocks(rules)
 	}
 	if q.locksWholeWindow(rules) {
-		return int64(rules.MaxRecordLocks) - (q.end - q.start)
+		return int64(rules.MaxRecordLocks) - q.Gaps.Between(q.start, q.end)
 	}
 	reserved := q.countByPhase[available] // these records will be delivered again, and need locks then
 	if q.KeepStateSmall {                 // the share coordinator can store only few waiting records, so they count too
