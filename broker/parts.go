@@ -85,6 +85,7 @@ type parts struct {
 	configs      *configs.Applier
 	review       *review.Monitor // after a restore from a backup, keeps outdated metadata from deleting records
 	losses       *losses.Store   // the reports about lost records that no operator has acknowledged
+	lossCounter  *losses.Counter
 	authorizer   *authorizer     // nil if everybody may do everything
 	tokens       *tokens.Manager // nil if there are no delegation tokens
 
@@ -174,7 +175,7 @@ func (p *parts) phases() []lifecycle.Phase {
 		{Name: "finalized features", Start: p.startFeatures, Stop: lifecycle.StopOf(&p.features)},
 		{Name: "ACLs", Start: p.startAuthorizer, Stop: lifecycle.StopOf(&p.authorizer)},
 		{Name: "check of ZooKeeper's security", Start: p.checkExposure, Stop: lifecycle.StopOf(&p.exposure)},
-		{Name: "reports of losses", Start: p.startLosses},
+		{Name: "reports of losses", Start: p.startLosses, Stop: lifecycle.StopOf(&p.lossCounter)},
 		{Name: "logs", Start: p.loadLogs, State: health.Recovering},
 		{Name: "failures of directories", Start: p.startDirFailureNotices, Stop: lifecycle.StopOf(&p.dirFailures)},
 		{Name: "listeners", Start: p.bindListeners, Stop: p.listeners.Close},

@@ -27,6 +27,7 @@ func (p *parts) addMetrics(context.Context) error {
 		p.store.WriteMetrics(w)
 		p.zk.Session().WriteMetrics(w)
 		p.failover.WriteMetrics(w)
+		p.lossCounter.WriteMetrics(w)
 		if p.failover.Status().NotServing() != nil {
 			// The cluster has replaced this broker, or may have. If it still reported its partitions and groups, sums over all
 			// brokers would count them twice.

@@ -138,6 +138,8 @@ func (p *parts) routes() ([]server.Route, error) {
 		RestoredTopics:   p.review.Describe,
 		RestoreProblems:  p.review.Problems,
 		Reporter:         p.reporter,
+		Losses:           p.losses,
+		CountLosses:      p.lossCounter.Reports,
 		ZooKeeperLost:    p.zooKeeperLost,
 		ProducerIDs:      p.producerIDs,
 		Coordinators:     p.coordinators,

@@ -48,10 +48,12 @@ func (p *parts) openDirectories(context.Context) (err error) {
 	return nil
 }
 
-// startLosses opens the store of the reports about lost records.
-func (p *parts) startLosses(context.Context) error {
+// startLosses opens the store of the reports about lost records, and begins to count them.
+func (p *parts) startLosses(ctx context.Context) error {
 	p.losses = losses.New(p.zk, p.logger)
-	return nil
+	p.lossCounter = losses.NewCounter(p.losses)
+	p.zkConnection.OnSession(p.lossCounter.OnSession)
+	return p.lossCounter.Start(ctx)
 }
 
 // loadLogs opens and recovers the logs. If ZooKeeper's metadata was restored from a backup, loadLogs also compares the logs with

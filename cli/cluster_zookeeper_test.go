@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 
 	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
@@ -25,6 +26,7 @@ type testBroker struct {
 	address string // for clients
 	url     string // of its HTTP port
 	stop    func()
+	running *simulator.Broker
 }
 
 // startAroundEmbedded starts a broker for each rack on a simulated host. Broker 1 runs the ZooKeeper, and the commands ask
@@ -73,7 +75,7 @@ func startAtEmbedded(t *testing.T, host *simnet.Process, zooKeeper string, id in
 	}
 	stop := sync.OnceFunc(func() { _ = b.Stop(context.Background()) }) // a stop without ZooKeeper need not be clean
 	t.Cleanup(stop)
-	return testBroker{address: address, url: "http://" + web, stop: stop}
+	return testBroker{address: address, url: "http://" + web, stop: stop, running: &simulator.Broker{Broker: b}}
 }
 
 func TestBrokerThatRunsZooKeeper(t *testing.T) {

@@ -73,6 +73,7 @@ func (r *Result) Problems(others ...diagnose.Problem) []diagnose.Problem {
 	all := slices.Concat(r.problems, others)
 	diagnose.BlameZooKeeper(all)
 	diagnose.BlameUnreadyStreams(all)
+	diagnose.PointToSetAside(all)
 	r.reports.Logins.CorrectAdvice(all)
 	r.reports.Failover.CorrectAdvice(all)
 	diagnose.Sort(all)

@@ -26,6 +26,7 @@ func (e *examination) checkQueues(ctx context.Context) (o outcome) {
 	admin.AddLetterSafety(ctx, e.Client, queues, e.Patience)       // whether a dead letter topic is less durable than the queue's topics
 	o.add(diagnose.Queues(queues))
 	gapsBefore := len(o.gaps)
+	e.addPositions(ctx, &o, admin.QueuesBeyondEnd(queues))
 	for _, q := range queues {
 		o.skip("the partitions of queue "+q.Name, q.Err)
 		for _, gap := range q.Gaps {

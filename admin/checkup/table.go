@@ -34,6 +34,8 @@ var table = [][]check{
 		{what: "queues", needs: aBroker | zooKeeper, run: (*examination).checkQueues},
 		{what: "streams groups", needs: aBroker | zooKeeper, run: (*examination).checkStreams},
 		{what: "deletions of topics", needs: aBroker | zooKeeper, run: (*examination).checkDeletions},
+		{what: "reports of lost records", needs: aBroker | zooKeeper, run: (*examination).checkLosses},
+		{what: "committed offsets", needs: aBroker | zooKeeper, run: (*examination).checkGroupOffsets},
 		{what: "open transactions", needs: aBroker, run: (*examination).checkTransactions},
 	},
 }

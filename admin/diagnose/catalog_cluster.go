@@ -67,6 +67,10 @@ var (
 		"An [internal topic](clusters.md#internal-topics) has fewer replicas than the running brokers allow, up to three. "+
 			"Or it has three, and `min.insync.replicas=1`. `__consumer_offsets` may inherit that value from the brokers.",
 		"Run `gracchus cluster replicate-internal-topics --execute`. It names the settings that keep a topic weak.")
+	CheckLostRecords = partitionChecks.add("lost-records", onlyWarning,
+		"Partitions have [lost committed records](losses.md), or may have, for example in a power failure or an unclean election. "+
+			"So have copies of a relay topic and dead letters that cannot be written again. The partitions of one event share a message.",
+		"Read the whole list with `gracchus cluster losses`, produce again what you need, and acknowledge the list.")
 	CheckSetAsideRecords = partitionChecks.add("set-aside-records", onlyWarning,
 		"A replica had committed records that its leader lacked, for example after an unclean election. "+
 			"It has [set them aside](repair.md#records-that-are-set-aside), and consumers no longer get them.",
@@ -145,6 +149,10 @@ var (
 		"A group's lag has grown for at least three minutes, by a tenth or more, to 100 records or more. "+
 			"A consumer that falls behind and catches up does not count.",
 		"Read the consumers' logs, then start more consumers. Delete a group that nobody needs.")
+	CheckOffsetBeyondEnd = groupChecks.add("offset-beyond-end", onlyWarning,
+		"The offset of a group or a queue is [beyond the end of a log](losses.md#offsets-beyond-the-end), so it can skip new records. "+
+			"Topics that a mirror copies do not count.",
+		"Stop its members, and set the offset back with `gracchus group reset-offsets`.")
 	CheckStreamsNotReady = groupChecks.add("streams-not-ready", eitherLevel,
 		"A streams group has members, but its topics do not fit its topology, so they get no tasks. "+
 			"It is a warning if the topics show no cause any more.",
@@ -153,6 +161,9 @@ var (
 	CheckHangingTransaction = groupChecks.add("hanging-transaction", onlyFailure,
 		"A transaction holds back consumers with `read_committed`, and no coordinator will end it.",
 		"Run `gracchus txn abort --producer-id ID`.")
+	CheckIncompleteTransaction = groupChecks.add("incomplete-transaction", onlyWarning,
+		"A transaction has [lost a part](losses.md), or may have. Consumers can have seen the rest.",
+		"Find its id with `gracchus cluster losses`, compare that producer's records in all its topics, and acknowledge the list.")
 	CheckLongTransaction = groupChecks.add("long-transaction", onlyWarning,
 		"Another transaction has held back such consumers for 30 seconds or more.",
 		"Look at its producer. If that is gone, wait for the transaction's timeout, or abort it. "+

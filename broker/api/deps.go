@@ -18,6 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/cluster/failover"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
+	"github.com/gracchus-mq/gracchus/cluster/losses"
 	"github.com/gracchus-mq/gracchus/cluster/tokens"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/cluster/users"
@@ -93,6 +94,9 @@ type Deps struct {
 	// RestoreProblems returns the problems that the operator must resolve after such a restore. Optional.
 	RestoreProblems func() []diagnose.Problem
 	Reporter        Reporter // nil: DescribeConfigs has no reports on the broker
+	// Losses has the reports about lost records, and CountLosses returns about how many there are. Both or none may be nil.
+	Losses      *losses.Store
+	CountLosses func() int
 	// Fetch has the limits of fetch sessions and of fetches that wait.
 	Fetch fetch.Config
 	// FetchWorkBytes is the memory for large fetches while their handlers run. Clients and followers each have this much.

@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/losses"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/group"
@@ -53,6 +54,9 @@ type describeConfigs struct {
 	identitySlots          chan struct{} // limits the concurrent calls of ownLogins
 	controller             Controller
 	deletionSlots          chan struct{} // limits the concurrent reports on deletions
+	losses                 *losses.Store
+	countLosses            func() int
+	lossSlots              chan struct{} // limits the concurrent reports on losses
 	restoreProblems        func() []diagnose.Problem
 	describeRestoredTopics func(context.Context, []string) map[string]diagnose.RestoredTopic
 }

@@ -74,6 +74,8 @@ var dialogKinds = []dialogKind{
 
 	{name: "create-relay", section: relaysSection, need: newRelayNeed, open: createRelay},
 
+	{name: "acknowledge-losses", section: problemsSection, need: needs(acl.Alter, theCluster), open: acknowledgeLosses},
+
 	{name: "add-acls", section: securitySection, need: needs(acl.Alter, theCluster), open: addACLs},
 	{name: "remove-acl", section: securitySection, need: needs(acl.Alter, theCluster), open: removeACL},
 	{name: "remove-acls", section: securitySection, need: needs(acl.Alter, theCluster), open: removeACLs},

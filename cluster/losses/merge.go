@@ -91,6 +91,9 @@ func add(stored, added []replicastatus.Loss) []replicastatus.Loss {
 
 // repeats reports whether l is the same loss as a stored one of its subject.
 func repeats(l, stored replicastatus.Loss) bool {
+	if l.Kind == replicastatus.LostOther && l.Detail != stored.Detail { // nothing else may tell two of them apart
+		return false
+	}
 	return stored.Merged.Count == 0 && l.From == stored.From && l.TopicID == stored.TopicID && l.ProducerID == stored.ProducerID
 }
 
@@ -125,7 +128,7 @@ func makeRoom(stored []replicastatus.Loss) []replicastatus.Loss {
 		Partition: -1,
 		Cause:     merged.Cause,
 		Time:      merged.Time,
-		Detail:    "There was no room for the details of these reports. The brokers' logs have them.",
+		Detail:    "There was no room for the details of these reports.",
 		Proven:    merged.Certain(),
 		Merged:    merged.Merged,
 	}

@@ -24,7 +24,7 @@ import (
 const (
 	// timeout limits each operation of a Store. One that is repeated does not write the finished pages again.
 	timeout = 20 * time.Second
-	// pagesAtOnce is how many pages are changed at a time. The rest of the session's requests stay free for the controller.
+	// pagesAtOnce is how many pages are read or changed at a time. The rest of the session's requests stay free for the controller.
 	pagesAtOnce = 8
 )
 
@@ -66,16 +66,43 @@ func (s *Store) List(ctx context.Context) ([]replicastatus.Loss, error) {
 	if err != nil {
 		return nil, err
 	}
-	var all []replicastatus.Loss
-	for _, number := range numbers {
+	var pages [zkmeta.LossPages][]replicastatus.Loss
+	err = forEachPage(ctx, numbers, func(ctx context.Context, number int) error {
 		page, err := s.zk.Read(ctx, number, nil)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, reportsOf(page)...)
+		pages[number] = reportsOf(page)
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
-	slices.SortFunc(all, replicastatus.CompareLosses)
+	all := slices.Concat(pages[:]...)
+	slices.SortStableFunc(all, replicastatus.CompareLosses)
 	return all, nil
+}
+
+// Acknowledge removes reports that List has returned. One that has changed since then stays. After an error, some may be removed.
+// by has keys and values that name the operator in the log.
+func (s *Store) Acknowledge(ctx context.Context, losses []replicastatus.Loss, by ...any) error {
+	seen := make(map[replicastatus.Loss]bool, len(losses))
+	for _, l := range losses {
+		seen[l] = true
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	numbers, err := s.zk.Existing(ctx, nil) // a report without a subject can be in any page
+	if err != nil {
+		return err
+	}
+	err = s.changePages(ctx, numbers, func(_ int, stored []replicastatus.Loss) []replicastatus.Loss {
+		return slices.DeleteFunc(stored, func(l replicastatus.Loss) bool { return seen[l] })
+	})
+	logger := s.logger.With(by...).With("reports", len(losses))
+	if err != nil {
+		logger.Warn("an operator may have acknowledged some losses, but not all") // the operator gets the error
+		return err
+	}
+	logger.Info("an operator has acknowledged losses")
+	return nil
 }
 
 // pageChange returns the new reports of a page. It may change stored, and may be called again for the same page.
@@ -84,10 +111,14 @@ type pageChange func(page int, stored []replicastatus.Loss) []replicastatus.Loss
 func (s *Store) changePages(ctx context.Context, numbers []int, change pageChange) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	return forEachPage(ctx, numbers, func(ctx context.Context, number int) error { return s.changePage(ctx, number, change) })
+}
+
+func forEachPage(ctx context.Context, numbers []int, do func(ctx context.Context, number int) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(pagesAtOnce)
 	for _, number := range numbers {
-		group.Go(func() error { return s.changePage(ctx, number, change) })
+		group.Go(func() error { return do(ctx, number) })
 	}
 	return group.Wait()
 }

@@ -1,0 +1,93 @@
+package admin
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/lists"
+)
+
+// GroupsBeyondEnd returns the committed offsets of consumer groups that are beyond the end of their log. The groups must come from
+// [ListGroupsAt]. The ends are read after the offsets, so a group that commits meanwhile does not seem to be ahead.
+// The error says why some offsets were not checked.
+func GroupsBeyondEnd(ctx context.Context, q TopicQuery, groups []Group) (beyond []diagnose.Position, err error) {
+	metadata := func(context.Context) (*kmsg.MetadataResponse, error) { return withReachableLeaders(q.Metadata), nil }
+	for some := range GroupsInParts(ctx, groups) {
+		limited, cancel := context.WithTimeout(ctx, q.patience())
+		lags, lagErr := LagsAt(limited, q.Client, some, metadata)
+		cancel()
+		for i, lag := range lags {
+			err = firstNonNil([]error{err, lagErr, lag.Err})
+			slices.SortFunc(lag.Partitions, PartitionLag.Compare)
+			for _, p := range lag.Partitions {
+				position := diagnose.Position{Group: some[i].Name, Topic: p.Topic, Partition: p.Partition, Offset: p.Committed, End: p.End}
+				if position.IsBeyondEnd() {
+					beyond = append(beyond, position)
+				}
+			}
+		}
+	}
+	return beyond, err
+}
+
+// withReachableLeaders returns the metadata without the partitions whose leader is not among its brokers.
+func withReachableLeaders(metadata *kmsg.MetadataResponse) *kmsg.MetadataResponse {
+	brokers := BrokerIDs(metadata)
+	isUnreachable := func(p kmsg.MetadataResponseTopicPartition) bool { return !slices.Contains(brokers, p.Leader) }
+	reachable := *metadata
+	reachable.Topics = slices.Clone(metadata.Topics)
+	for i, t := range reachable.Topics {
+		if slices.ContainsFunc(t.Partitions, isUnreachable) {
+			reachable.Topics[i].Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), isUnreachable)
+		}
+	}
+	return &reachable
+}
+
+// QueuesBeyondEnd is like GroupsBeyondEnd for the result of [Queues], which also reads the ends last.
+func QueuesBeyondEnd(queues []diagnose.Queue) (beyond []diagnose.Position) {
+	for _, q := range queues {
+		for _, p := range q.Partitions {
+			position := diagnose.Position{
+				Group: q.Name, IsQueue: true, Topic: p.Topic, Partition: p.Partition, Offset: p.StartOffset, End: p.EndOffset,
+			}
+			if position.IsBeyondEnd() {
+				beyond = append(beyond, position)
+			}
+		}
+	}
+	return beyond
+}
+
+// WithoutCopies removes the positions in topics that a mirror copies, because their next records come with the source's offsets.
+// It also removes those in topics whose settings it cannot read, and then returns an error too.
+func WithoutCopies(ctx context.Context, q TopicQuery, positions []diagnose.Position) ([]diagnose.Position, error) {
+	if len(positions) == 0 {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, q.patience())
+	defer cancel()
+	broker, err := q.settingsBroker(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var topics []string
+	for _, p := range positions {
+		topics = append(topics, p.Topic)
+	}
+	slices.Sort(topics)
+	described, err := describeTopics(ctx, broker, slices.Compact(topics), mirrorconfig.TopicState)
+	if err != nil {
+		return nil, err
+	}
+	kept := lists.Filter(positions, func(p diagnose.Position) bool {
+		topic := described[p.Topic]
+		return kerr.ErrorForCode(topic.ErrorCode) == nil && !mirrorconfig.StateOf(valuesOf(topic)).IsCopy()
+	})
+	return kept, firstTopicError(described)
+}

@@ -1,0 +1,106 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// This file has the report on lost records, and the command that acknowledges them. Both go to ZooKeeper, so all brokers give the
+// same result at once.
+
+const (
+	// maxLossReports is how many requests may have the list of losses in memory at a time. It is the capacity of res.lossSlots.
+	maxLossReports = 2
+	// The memory in bytes for building a report, including the copies that exist until it is encoded.
+	lossCost      = 800 // for each loss
+	maxLossesCost = report.MaxLosses * lossCost
+)
+
+var errLossesWithoutZooKeeper = errors.New("the broker has lost ZooKeeper, which has the reports")
+
+// prepareLossesReport checks that the request is for this broker, and reserves the memory. The report checks the sender's rights.
+func prepareLossesReport(res *describedResource) (reportAccess, error) {
+	if res.losses == nil || !res.mayGetLargeReport() {
+		return useUsualCheck, nil
+	}
+	if err := res.checkBrokerID(res.ResourceName); err != nil {
+		return useUsualCheck, err
+	}
+	return grantOnlyReport, res.sender.Reserve(res.ctx, min(res.countLosses()*lossCost, maxLossesCost))
+}
+
+// lossesReport responds to a report.LossQuery.
+func lossesReport(res *describedResource) any {
+	if res.losses == nil || !res.mayGetLargeReport() {
+		return nil
+	}
+	q, err := report.ParseLossQuery(res.ConfigNames[0])
+	if err != nil {
+		return report.LossList{Error: fmt.Sprintf("the broker does not understand the query: %v", err)}
+	}
+	if q.Acknowledge != "" && !res.sender.AuthorizeCluster(acl.Alter) {
+		return report.LossList{Denied: true}
+	}
+	list, err := res.answerLossQuery(q)
+	if err != nil {
+		return report.LossList{Error: err.Error()}
+	}
+	return list
+}
+
+func (res *describedResource) answerLossQuery(q report.LossQuery) (list report.LossList, err error) {
+	if res.zooKeeperLost != nil && res.zooKeeperLost() {
+		return list, errLossesWithoutZooKeeper
+	}
+	res.sender.Yield(func() { err = async.Acquire(res.ctx, res.lossSlots) })
+	if err != nil {
+		return list, err
+	}
+	defer func() { <-res.lossSlots }()
+	var selected []replicastatus.Loss
+	res.sender.Yield(func() { selected, err = res.losses.List(res.ctx) })
+	if err != nil {
+		return list, err
+	}
+	seesAll := res.sender.AllowsCluster(acl.Describe)
+	selected = slices.DeleteFunc(selected, func(l replicastatus.Loss) bool { return !q.Selects(l) || !(seesAll || res.maySeeLoss(l)) })
+	list = report.LossList{ID: replicastatus.LossesID(selected), Total: len(selected)}
+	if q.Acknowledge != "" {
+		list.Changed = q.Acknowledge != list.ID
+		if list.Changed {
+			return list, nil
+		}
+		return list, res.acknowledgeLosses(q, selected)
+	}
+	if q.Diagnose {
+		list.Problems = diagnose.Losses(selected, list.ID)
+	}
+	rest := selected[min(max(q.Skip, 0), len(selected)):]
+	list.Losses = slices.Clone(rest[:min(max(q.Limit, 0), report.MaxLosses, len(rest))]) // the copy lets the whole list go
+	return list, nil
+}
+
+// maySeeLoss reports whether the sender may describe all that a report names.
+func (res *describedResource) maySeeLoss(l replicastatus.Loss) bool {
+	mayDescribe := func(t acl.ResourceType, name string) bool {
+		return name == "" || res.sender.Allows(acl.Describe, t, name)
+	}
+	namesSomething := l.Topic != "" || l.TransactionalID != "" || l.Group != ""
+	return namesSomething &&
+		mayDescribe(acl.Topic, l.Topic) && mayDescribe(acl.TransactionalID, l.TransactionalID) && mayDescribe(acl.Group, l.Group)
+}
+
+// acknowledgeLosses goes on if the client disconnects, so that the list is not left half removed.
+func (res *describedResource) acknowledgeLosses(q report.LossQuery, selected []replicastatus.Loss) (err error) {
+	by := []any{"user", res.sender.Principal.String(), "client", res.sender.ClientHost, "id", q.Acknowledge}
+	res.sender.Yield(func() { err = res.losses.Acknowledge(context.WithoutCancel(res.ctx), selected, by...) })
+	return err
+}
