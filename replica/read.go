@@ -147,7 +147,15 @@ func (p *Partition) readForConsumer(log *commitlog.Log, req *ReadRequest, result
 	}
 	// ReadRecords skips leading batches that compaction has emptied, at which some clients would get stuck.
 	var err error
-	result.Range, err = log.Reader.ReadRecords(req.Offset, req.MaxBytes, result.End, req.MinOne)
+	if req.WithoutGaps {
+		var atLastGap bool
+		result.Range, atLastGap, err = log.Reader.ReadWithoutGaps(req.Offset, req.MaxBytes, result.End, req.MinOne)
+		if atLastGap {
+			result.End = req.Offset
+		}
+	} else {
+		result.Range, err = log.Reader.ReadRecords(req.Offset, req.MaxBytes, result.End, req.MinOne)
+	}
 	if err == nil && result.Range.Len > 0 && req.ReadCommitted {
 		var aborted []commitlog.AbortedTxn
 		aborted, err = log.Reader.AbortedTransactions(req.Offset, log.Reader.UpperBound(result.Range))

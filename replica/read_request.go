@@ -12,6 +12,8 @@ type ReadRequest struct {
 	// MinOne returns the first batch even if it is larger than MaxBytes.
 	MinOne        bool
 	ReadCommitted bool
+	// WithoutGaps is for a consumer that cannot handle the batches of a gap. At a gap, it waits until records follow.
+	WithoutGaps bool
 	// CurrentLeaderEpoch and LastFetchedEpoch are NoEpoch if the request has none.
 	CurrentLeaderEpoch int32
 	LastFetchedEpoch   int32
@@ -39,7 +41,7 @@ type ReadResult struct {
 	Range commitlog.Range
 	// These offsets are taken before the batches are read. They are −1 after an error.
 	HighWatermark, LastStableOffset, LogStart, LogEnd int64
-	// End is the end of what this reader may read: LogEnd, HighWatermark or LastStableOffset.
+	// End is the end of what this reader may read: LogEnd, HighWatermark or LastStableOffset. WithoutGaps can lower it.
 	End int64
 	// Aborted has the transactions that a read_committed consumer must skip. It is never nil for
 	// such a consumer, and always nil for other readers.

@@ -29,7 +29,7 @@ func (h *fetchRecords) newRequest(r *server.Request, parsed *fetchRequest, buffe
 		HardLimits:   parsed.version < 3,
 		Reader: fetch.Reader{
 			ReplicaID: parsed.replicaID, BrokerEpoch: parsed.replicaEpoch, ReadCommitted: parsed.readCommitted,
-			FollowerAllowed: parsed.version >= 11,
+			FollowerAllowed: parsed.version >= 11, WithoutGaps: parsed.stumblesOverGaps(),
 		},
 		Subject: r.Subject(),
 	}
@@ -94,4 +94,13 @@ func resolveTopic(s *cluster.Snapshot, byID bool, parsed *fetchRequest) (string,
 // other requests only −1 does.
 func optionalEpoch(epoch int32) int32 {
 	return max(epoch, replica.NoEpoch)
+}
+
+// stumblesOverGaps reports whether the client must not get the empty batches that cover lost offsets. Such a client does not reach
+// the end of the log until a record follows the gap, so all other clients get them.
+//
+//   - The old message formats have no empty batch. librdkafka takes the filling in its place for a message that is too large.
+//   - kafka-go 0.4 goes back to offset 1 if a response has only an empty batch. It uses version 10 without a session.
+func (f *fetchRequest) stumblesOverGaps() bool {
+	return f.version < 4 || f.version == 10 && f.sessionEpoch == noSessionEpoch
 }

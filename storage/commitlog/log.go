@@ -76,7 +76,7 @@ func newLog(o Options) *Log {
 	l.dir = logDir{fs: o.FS, cache: o.Files, status: &l.status, path: o.Dir, changed: !o.Clean}
 	l.segments = segmentList{cfg: &l.cfg, dir: &l.dir}
 	l.tierState = tierState{core: c}
-	l.Reader = Reader{core: c}
+	l.Reader = Reader{core: c, epochs: &l.Metadata.epochs}
 	l.Metadata = Metadata{core: c, onTruncate: o.OnTruncate, epochs: epochs{dir: &l.dir}}
 	l.Producers = Producers{
 		core:               c,

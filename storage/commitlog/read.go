@@ -17,7 +17,8 @@ import (
 type Reader struct {
 	*core // the state that all parts of the log share
 
-	tail tail // remembers the positions of the newest batches
+	epochs *epochs
+	tail   tail // remembers the positions of the newest batches
 }
 
 // Read returns consecutive batches of one segment, so more batches may follow. The caller must release the range.
