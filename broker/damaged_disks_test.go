@@ -289,6 +289,7 @@ func (c *damagedCluster) finish() {
 	}
 	healed := c.AwaitSettled() && c.AwaitLeaders() && c.Within(time.Minute, "all replicas equal", c.replicasEqual)
 	c.Close()
+	c.checkOffsetsUsedOnce()
 	if healed {
 		c.checkAcknowledged()
 	}
@@ -306,6 +307,17 @@ func (c *damagedCluster) replicasEqual() bool {
 		}
 	}
 	return true
+}
+
+// checkOffsetsUsedOnce reports a record whose offset is not above those of the records that were acknowledged before it.
+func (c *damagedCluster) checkOffsetsUsedOnce() {
+	last := map[int32]placedRecord{}
+	for _, r := range c.acknowledged {
+		if before, found := last[r.partition]; found && r.offset <= before.offset {
+			c.Violation("%+v was acknowledged after %+v", r, before)
+		}
+		last[r.partition] = r
+	}
 }
 
 // checkAcknowledged reports the acknowledged records that the brokers have lost although a disk had them.

@@ -22,7 +22,7 @@ const waitLimit = 20 * time.Second
 // TestLostDisks has a script for each rule of elections that needs whole brokers. Each begins with ten records in
 // partition 0, which broker 1 leads. In the end all brokers start, and must have all records that no damage has destroyed.
 func TestLostDisks(t *testing.T) {
-	for name, script := range map[string]func(c *lostDisks){
+	runLostDisks(t, map[string]func(c *lostDisks){
 		"the last replica returns with an empty disk": func(c *lostDisks) {
 			c.stopInOrder(3, 2, 1)
 			c.wipe(c.Nodes[0], "/a")
@@ -171,7 +171,11 @@ func TestLostDisks(t *testing.T) {
 			c.awaitWait(false, 3)
 			c.reassign(1, 2, 3)
 		},
-	} {
+	})
+}
+
+func runLostDisks(t *testing.T, scripts map[string]func(c *lostDisks)) {
+	for name, script := range scripts {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
@@ -189,9 +193,14 @@ type lostDisks struct {
 	client *simulator.Wire
 }
 
-func newLostDisks(t *testing.T) *lostDisks {
-	properties := map[string]string{"min.insync.replicas": "2", "gracchus.leader.election.wait.ms": fmt.Sprint(waitLimit.Milliseconds())}
-	c := &lostDisks{damagedCluster: newDamagedCluster(t, 1, slog.New(slog.DiscardHandler), properties)}
+func newLostDisks(t *testing.T) *lostDisks { return newSeededLostDisks(t, 1, slog.New(slog.DiscardHandler)) }
+
+func newSeededLostDisks(t *testing.T, seed uint64, logger *slog.Logger) *lostDisks {
+	properties := map[string]string{
+		"min.insync.replicas": "2", "offsets.topic.num.partitions": "3", "offsets.topic.replication.factor": "3",
+		"gracchus.leader.election.wait.ms": fmt.Sprint(waitLimit.Milliseconds()),
+	}
+	c := &lostDisks{damagedCluster: newDamagedCluster(t, seed, logger, properties)}
 	c.client = c.NewWire()
 	c.AwaitSettled()
 	for range 10 {
@@ -277,14 +286,16 @@ func (c *lostDisks) wantNoError(what string, code int16) {
 	}
 }
 
-func (c *lostDisks) setMinInSync(n int) {
+func (c *lostDisks) setMinInSync(n int) { c.setConfig("min.insync.replicas", fmt.Sprint(n)) }
+
+func (c *lostDisks) setConfig(name, value string) {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: simulator.MainTopic,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "min.insync.replicas", Value: kmsg.StringPtr(fmt.Sprint(n))}},
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
 	}}
 	if resp, ok := c.ask(req, 0).(*kmsg.IncrementalAlterConfigsResponse); ok {
-		c.wantNoError("set min.insync.replicas", resp.Resources[0].ErrorCode)
+		c.wantNoError("set "+name, resp.Resources[0].ErrorCode)
 	}
 }
 

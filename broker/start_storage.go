@@ -94,7 +94,6 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 		TopicExisted:       p.configs.TopicExisted,
 		LacksTiering:       p.configs.LacksTiering, // whether a topic is tiered, but this broker has tiered storage off
 		Restore:            p.review,
-		RestoreLiesBetween: p.review.RestoreLiesBetween,
 		InternalTopics:     coordinators.InternalTopics(),
 		RefreshTopicConfig: p.configs.Watcher().Reload,
 		Peers:              p.peers,

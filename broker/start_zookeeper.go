@@ -128,5 +128,6 @@ func (p *parts) register(ctx context.Context) error {
 		JMXPort:         -1, // none
 		Features:        zookeeper.SupportedFeatures(),
 		MetadataInParts: true, // the controller may split the partitions' states over several UpdateMetadata requests
+		LogsInDoubt:     p.store.Doubts.MayExist(),
 	})
 }

@@ -53,8 +53,6 @@ type Config struct {
 	// RemoteReader reads the records that only tiered storage has. It is nil without tiering.
 	RemoteReader RemoteReader
 	Restore      RestoreGuard // protects logs after the metadata was restored from a backup; optional
-	// RestoreLiesBetween reports whether the metadata was restored between two leader epochs. It must return at once. Optional.
-	RestoreLiesBetween func(recordEpoch, leaderEpoch int32) bool
 	// RecordLosses durably stores reports about lost records. It may block, and may get the same loss again. Optional.
 	RecordLosses func(context.Context, []replicastatus.Loss) error
 	Logger       *slog.Logger // nil discards all messages
@@ -65,9 +63,6 @@ func (cfg *Config) setDefaults() {
 	cfg.Sizes = cfg.Sizes.withDefaults()
 	if cfg.MoveRate == nil {
 		cfg.MoveRate = unlimited()
-	}
-	if cfg.RestoreLiesBetween == nil {
-		cfg.RestoreLiesBetween = func(int32, int32) bool { return false }
 	}
 	if cfg.RecordLosses == nil {
 		cfg.RecordLosses = func(context.Context, []replicastatus.Loss) error { return nil }

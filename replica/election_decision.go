@@ -64,6 +64,7 @@ func (e *elections) collectFacts(p *Partition, r *role, view *cluster.Snapshot, 
 		Logs:      map[int32]logend.Log{e.shared.broker: describeLog(p, r.log)},
 		WaitLimit: e.waitLimit,
 	}
+	facts.State.Departures = r.pendingElection.Departures
 	metadata, found := view.Partition(p.tp)
 	if !found || metadata.PartitionEpoch != r.partitionEpoch {
 		// The metadata does not show this election. Without it, the ELR is empty, and every registered replica counts as online.

@@ -34,18 +34,17 @@ import (
 // One goroutine, the method run, asks and decides in "rounds". mu guards the maps; no other lock is taken while it is held. A
 // broker that has no connections to other brokers (Config.Peers) has a nil *elections.
 type elections struct {
-	shared             *shared // what all partitions share, such as this broker's id and its view of the cluster
-	table              *table  // the partitions on this broker
-	events             *events // notifies the subscribers of role changes
-	peers              Peers
-	askForRoles        func() // asks the controller to send all roles of this broker again
-	recordLosses       func(context.Context, []replicastatus.Loss) error
-	restoreLiesBetween func(recordEpoch, leaderEpoch int32) bool
-	waitLimit          time.Duration // gracchus.leader.election.wait.ms
-	logger             *slog.Logger
-	waits              waits          // the partitions that were waiting after the last round
-	errorLogLimit      loglimit.Limit // limits the errors that each round repeats
-	declineLogLimit    loglimit.Limit // limits log lines, because a broker with a new disk can decline thousands of elections
+	shared          *shared // what all partitions share, such as this broker's id and its view of the cluster
+	table           *table  // the partitions on this broker
+	events          *events // notifies the subscribers of role changes
+	peers           Peers
+	askForRoles     func() // asks the controller to send all roles of this broker again
+	recordLosses    func(context.Context, []replicastatus.Loss) error
+	waitLimit       time.Duration // gracchus.leader.election.wait.ms
+	logger          *slog.Logger
+	waits           waits          // the partitions that were waiting after the last round
+	errorLogLimit   loglimit.Limit // limits the errors that each round repeats
+	declineLogLimit loglimit.Limit // limits log lines, because a broker with a new disk can decline thousands of elections
 	// mustAskForRoles makes the round end with askForRoles. It is set when an election has a new error code to report, and when a
 	// replica that has declined needs its role as a follower. Only the method run uses this field.
 	mustAskForRoles bool
@@ -73,19 +72,18 @@ const (
 
 func newElections(cfg Config, s *shared, table *table, events *events) *elections {
 	return &elections{
-		shared:             s,
-		table:              table,
-		events:             events,
-		peers:              cfg.Peers,
-		askForRoles:        cfg.ResendRoles,
-		recordLosses:       cfg.RecordLosses,
-		restoreLiesBetween: cfg.RestoreLiesBetween,
-		waitLimit:          cfg.Replication.ElectionWait,
-		logger:             cfg.Logger,
-		waits:              waits{logger: cfg.Logger},
-		pending:            map[*Partition]*electionState{},
-		offlineEpochs:      map[*Partition]int32{},
-		wakeup:             make(chan struct{}, 1),
+		shared:        s,
+		table:         table,
+		events:        events,
+		peers:         cfg.Peers,
+		askForRoles:   cfg.ResendRoles,
+		recordLosses:  cfg.RecordLosses,
+		waitLimit:     cfg.Replication.ElectionWait,
+		logger:        cfg.Logger,
+		waits:         waits{logger: cfg.Logger},
+		pending:       map[*Partition]*electionState{},
+		offlineEpochs: map[*Partition]int32{},
+		wakeup:        make(chan struct{}, 1),
 	}
 }
 

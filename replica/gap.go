@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
@@ -57,41 +56,19 @@ func (e *elections) gapWithoutAsking(log *commitlog.Log, c *RoleChange, current 
 	if e == nil || !takesGap(log) {
 		return election.Gap{}
 	}
-	isNewAfterUnclean := c.Recovering && !current.leads()
+	// A broker that was cut off can still take itself for the leader, although another one has led in the epochs between.
+	continuesToLead := current.leads() && current.leaderEpoch == c.LeaderEpoch-1
+	isNewAfterUnclean := c.Recovering && !continuesToLead
 	if !isNewAfterUnclean && e.shared.doubts.of(log) == replicastatus.NoDoubt {
 		return election.Gap{}
 	}
 	self := e.shared.broker
-	own := e.shared.doubts.describe(log)
 	facts := election.Partition{
-		State:     zkmeta.PartitionState{LeaderEpoch: c.LeaderEpoch, ISR: c.ISR},
-		Replicas:  c.Replicas,
-		MinInSync: int(log.Config().MinInsyncReplicas),
-		Logs:      map[int32]logend.Log{self: own},
-	}
-	if !c.Recovering {
-		return election.FindGap(facts, self)
-	}
-	// The ISR of an unclean election has only this replica. The state before it shows whether the replica had all committed records.
-	before, isKnown := e.stateBefore(c)
-	followsRestore := isKnown && replicastatus.IsRestored(before.ISR) || !isKnown && e.restoreLiesBetween(own.End.Epoch, c.LeaderEpoch)
-	if !followsRestore {
-		facts.State.ISR = before.ISR
-		facts.State.ELR = before.ELR
-	} else if own.Limit == replicastatus.NoLimit {
-		// The controller has compared all replicas, so none has more. A restore on new disks begins a new history.
-		return election.Gap{}
+		State:    zkmeta.PartitionState{LeaderEpoch: c.LeaderEpoch, ISR: c.ISR, Recovering: c.Recovering, Recovery: c.Recovery},
+		Replicas: c.Replicas,
+		Logs:     map[int32]logend.Log{self: e.shared.doubts.describe(log)},
 	}
 	return election.FindGap(facts, self)
-}
-
-// stateBefore returns the partition's state that c replaces, if this broker's metadata has just that state.
-func (e *elections) stateBefore(c *RoleChange) (before cluster.Partition, isKnown bool) {
-	metadata, found := e.shared.view.Snapshot().Partition(c.Partition)
-	if !found || metadata.PartitionEpoch != c.PartitionEpoch-1 {
-		return cluster.Partition{}, false
-	}
-	return *metadata, true
 }
 
 // acceptance is an election in which this broker is about to lead.

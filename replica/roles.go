@@ -11,6 +11,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
 // This file applies LeaderAndIsr requests, which give this broker its role in each partition: leader or follower.
@@ -30,6 +31,9 @@ type RoleChange struct {
 	// Recovering means that an unclean election chose the leader outside of the ISR (KIP-704).
 	// Records that this leader lacks are lost.
 	Recovering bool
+	// Only a controller of Gracchus sends these fields of the partition's state.
+	Recovery   *zkmeta.Recovery
+	Departures []zkmeta.Departure
 }
 
 // Roles makes the changes that the controller and failed disks ask for: it gives partitions their roles,

@@ -63,6 +63,13 @@ func (d *Doubts) Evidence(tp protocol.TopicPartition) Evidence {
 	return d.logs[tp]
 }
 
+// MayExist reports whether a log is in doubt, or whether the start has shown that one may be missing.
+func (d *Doubts) MayExist() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.logs) > 0 || d.missing.mayExist()
+}
+
 // NoteMissing records that a partition should have a log here, and has none. Store.Create saves all recorded doubts before it
 // creates a log that is in doubt. A caller with many partitions should therefore record them all first, so that one write for
 // each log directory is enough.

@@ -60,6 +60,8 @@ func (m *missingLogs) findLimits(l *loader, saved map[protocol.TopicPartition]Ev
 	}
 }
 
+func (m *missingLogs) mayExist() bool { return m.mayLackDisk || m.afterReboot || len(m.limits) > 0 }
+
 func (m *missingLogs) evidence(tp protocol.TopicPartition) Evidence {
 	limit, hasTrace := m.limits[tp]
 	if m.mayLackDisk && !hasTrace {

@@ -36,6 +36,8 @@ type BrokerRegistration struct {
 	// MetadataInParts is set if the broker accepts the states of all partitions in several UpdateMetadata requests, and not only
 	// in one. It is Gracchus's own field, which Kafka ignores.
 	MetadataInParts bool
+	// LogsInDoubt is set if the broker has started with logs that may have lost records. Kafka ignores that field too.
+	LogsInDoubt bool
 }
 
 // Endpoint is one address of a broker.
@@ -117,6 +119,7 @@ func (r BrokerRegistration) Encode() ([]byte, error) {
 		Rack      *string                 `json:"rack,omitempty"`
 		Features  map[string]featureRange `json:"features"`
 		InParts   bool                    `json:"gracchus_metadata_parts,omitempty"`
+		InDoubt   bool                    `json:"gracchus_logs_in_doubt,omitempty"`
 	}{
 		Version:   registrationVersion,
 		Port:      -1, // stays if there is no plaintext endpoint
@@ -125,6 +128,7 @@ func (r BrokerRegistration) Encode() ([]byte, error) {
 		Protocols: map[string]string{},
 		Features:  map[string]featureRange{},
 		InParts:   r.MetadataInParts,
+		InDoubt:   r.LogsInDoubt,
 	}
 	if r.Rack != "" || r.EmptyRack {
 		node.Rack = &r.Rack
@@ -159,6 +163,7 @@ func DecodeBrokerRegistration(id int32, data []byte) (BrokerRegistration, error)
 		b.EmptyRack = b.Rack == "" && r.has("rack")
 		b.Features = readFeatureRanges(r)
 		b.MetadataInParts = fieldOr(r, "gracchus_metadata_parts", false)
+		b.LogsInDoubt = fieldOr(r, "gracchus_logs_in_doubt", false)
 		if version == 1 {
 			b.Endpoints = []Endpoint{{
 				Listener:         "PLAINTEXT",

@@ -31,6 +31,29 @@ type PartitionState struct {
 	AfterUnclean bool
 	// ELR lists the eligible leader replicas (KIP-966): they are outside of the ISR, but have all committed records.
 	ELR []int32
+	// Departures lists replicas whose brokers have left.
+	Departures []Departure
+	// Recovery is set while Recovering, if something bounds the offsets that the unclean election has given up. It is immutable.
+	Recovery *Recovery
+}
+
+// Recovery is what the controller knew about the other replicas at an unclean election.
+type Recovery struct {
+	// Limit bounds the committed offsets: they are below it, or below the end or the offset limit of the leader's own log.
+	Limit int64 `json:"limit"`
+	// Committed is the highest high watermark that a replica knew.
+	Committed int64 `json:"committed"`
+	// AfterRestore means that this was the first election after a restore, and that all replicas took part.
+	AfterRestore bool `json:"after_restore,omitempty"`
+}
+
+// DepartureOf returns the departure of a replica, if it has one.
+func (s PartitionState) DepartureOf(broker int32) (Departure, bool) {
+	i := slices.IndexFunc(s.Departures, func(d Departure) bool { return d.Broker == broker })
+	if i < 0 {
+		return Departure{}, false
+	}
+	return s.Departures[i], true
 }
 
 // PartitionPath returns the parent of a partition's state.
@@ -58,14 +81,16 @@ func (s PartitionState) Encode() ([]byte, error) {
 		recovery = 1
 	}
 	return encodeJSON(struct {
-		Version         int     `json:"version"`
-		Leader          int32   `json:"leader"`
-		LeaderEpoch     int32   `json:"leader_epoch"`
-		ISR             []int32 `json:"isr"`
-		ControllerEpoch int32   `json:"controller_epoch"`
-		Recovery        int     `json:"leader_recovery_state,omitempty"`
-		ELR             []int32 `json:"gracchus_elr,omitempty"`
-		AfterUnclean    bool    `json:"gracchus_after_unclean,omitempty"`
+		Version         int       `json:"version"`
+		Leader          int32     `json:"leader"`
+		LeaderEpoch     int32     `json:"leader_epoch"`
+		ISR             []int32   `json:"isr"`
+		ControllerEpoch int32     `json:"controller_epoch"`
+		Recovery        int       `json:"leader_recovery_state,omitempty"`
+		ELR             []int32   `json:"gracchus_elr,omitempty"`
+		AfterUnclean    bool      `json:"gracchus_after_unclean,omitempty"`
+		Departures      []int64   `json:"gracchus_departures,omitempty"`
+		Bounds          *Recovery `json:"gracchus_recovery,omitempty"`
 	}{
 		Version:         1,
 		Leader:          s.Leader,
@@ -75,6 +100,8 @@ func (s PartitionState) Encode() ([]byte, error) {
 		Recovery:        recovery,
 		ELR:             s.ELR,
 		AfterUnclean:    s.AfterUnclean,
+		Departures:      flattenDepartures(s.Departures),
+		Bounds:          s.Recovery,
 	})
 }
 
@@ -99,6 +126,8 @@ func readPartitionState(r reader) (s PartitionState) {
 	s.Recovering = recovery == 1
 	s.ELR = r.optionalIDs("gracchus_elr")
 	s.AfterUnclean = fieldOr(r, "gracchus_after_unclean", false)
+	s.Departures = decodeDepartures(r.object["gracchus_departures"])
+	s.Recovery = fieldOr[*Recovery](r, "gracchus_recovery", nil)
 	return s
 }
 
@@ -129,6 +158,9 @@ func plainPartitionState(data []byte) (s PartitionState, ok bool) {
 		case `"controller_epoch"`:
 			s.ControllerEpoch, ok = plainInt32(value)
 			hasControllerEpoch = true
+		case `"gracchus_departures"`:
+			s.Departures = decodeDepartures(value)
+			ok = s.Departures != nil
 		case `"version"`:
 			_, ok = plainInt32(value)
 		default:
@@ -144,7 +176,7 @@ func plainPartitionState(data []byte) (s PartitionState, ok bool) {
 func cutStateField(fields []byte) (key, value, rest []byte) {
 	key, rest, _ = bytes.Cut(fields, []byte(":"))
 	end := bytes.IndexAny(rest, ",}")
-	if string(key) == `"isr"` { // the list has commas itself
+	if string(key) == `"isr"` || string(key) == `"gracchus_departures"` { // the list has commas itself
 		end = bytes.IndexByte(rest, ']') + 1
 	}
 	if end <= 0 || end == len(rest) {
@@ -155,11 +187,14 @@ func cutStateField(fields []byte) (key, value, rest []byte) {
 
 // Equal reports whether two states are equal, including the order of the ISR and the ELR.
 func (s PartitionState) Equal(o PartitionState) bool {
+	sameRecovery := s.Recovery == o.Recovery || s.Recovery != nil && o.Recovery != nil && *s.Recovery == *o.Recovery
 	return slices.Equal(s.ISR, o.ISR) &&
 		s.Leader == o.Leader &&
 		s.LeaderEpoch == o.LeaderEpoch &&
 		s.ControllerEpoch == o.ControllerEpoch &&
 		s.Recovering == o.Recovering &&
 		s.AfterUnclean == o.AfterUnclean &&
-		slices.Equal(s.ELR, o.ELR)
+		slices.Equal(s.ELR, o.ELR) &&
+		slices.Equal(s.Departures, o.Departures) &&
+		sameRecovery
 }

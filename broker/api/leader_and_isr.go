@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 )
@@ -61,6 +62,7 @@ func roleChanges(version int16, req *kmsg.LeaderAndISRRequest) []replica.RoleCha
 	}
 	changes := make([]replica.RoleChange, 0, n)
 	add := func(topic string, id protocol.TopicID, p *kmsg.LeaderAndISRRequestTopicPartition) {
+		departures, recovery := logend.ReadRoleTags(&p.UnknownTags)
 		changes = append(changes, replica.RoleChange{
 			Partition:       protocol.TopicPartition{Topic: topic, Partition: p.Partition},
 			TopicID:         id,
@@ -74,6 +76,8 @@ func roleChanges(version int16, req *kmsg.LeaderAndISRRequest) []replica.RoleCha
 			Adding:          p.AddingReplicas,
 			IsNew:           version >= 1 && p.IsNew,
 			Recovering:      version >= 6 && p.LeaderRecoveryState == recoveringLeader,
+			Recovery:        recovery,
+			Departures:      departures,
 		})
 	}
 	for i := range req.PartitionStates { // before version 2

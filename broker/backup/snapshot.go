@@ -71,6 +71,8 @@ func belongsInBackup(n Node) bool {
 		return false
 	case review.Path, zkmeta.RemoteDeletionsPath: // unlike the other transient parents, these two are left out themselves too
 		return false
+	case zkmeta.AdmissionsPath: // only the next controller can use it
+		return false
 	case zkmeta.DeleteTopicsPath: // this znode is kept although it is below /admin; its children, the requests, are left out
 		return true
 	}

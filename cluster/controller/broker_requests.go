@@ -70,7 +70,7 @@ func (b updateBatch) leaderAndISR(header updatemetadata.Header, brokers *brokerS
 	for _, roles := range topics {
 		size += topicBytes + len(roles[0].topic.name)
 		for _, r := range roles {
-			size += roleBytes + len(r.encoded)
+			size += roleBytes + len(r.encoded) + len(r.tags)
 		}
 	}
 	body := header.Append(make([]byte, 0, size))

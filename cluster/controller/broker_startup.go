@@ -16,6 +16,9 @@ import (
 // onBrokerStartup sends the states of all partitions to the new brokers, and tells all other brokers about them.
 // Then it elects leaders for partitions that have none, and resumes deletions.
 func (t *term) onBrokerStartup(started []zkmeta.LiveBroker) error {
+	if err := t.admit(started); err != nil {
+		return err
+	}
 	var ids []int32
 	for _, b := range started {
 		ids = append(ids, b.ID)

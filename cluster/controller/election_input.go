@@ -31,7 +31,7 @@ func (s *state) describeReplica(p *partition, id int32) election.Replica {
 	if b == nil { // the broker is not registered
 		// An evicted broker still has its ZooKeeper session, but fail-over has deleted its registration.
 		_, evicted := s.evicted[id]
-		return election.Replica{Evicted: evicted}
+		return election.Replica{Evicted: evicted, LastBrokerEpoch: s.admissions.Last(id)}
 	}
 	return election.Replica{
 		Registered:  true,
@@ -44,6 +44,8 @@ func (s *state) describeReplica(p *partition, id int32) election.Replica {
 		// has responded to this controller; otherwise it may be down although its session has not expired. And it has not
 		// registered again since then. Both numbers are zxids, which order all writes in ZooKeeper: b.Epoch is that of the
 		// registration, and p.mzxid that of the partition's state.
-		Uninterrupted: b.hasResponded && b.Epoch <= p.mzxid,
+		Uninterrupted:   b.hasResponded && b.Epoch <= p.mzxid,
+		StopsFetching:   b.shuttingDown && b.MetadataInParts, // only Gracchus sets the second field
+		LastBrokerEpoch: b.Epoch,
 	}
 }

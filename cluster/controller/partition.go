@@ -64,6 +64,7 @@ func (s *state) setState(p *partition, ps zkmeta.PartitionState, zkVersion int32
 		p.leaderServes = false
 	}
 	p.state = ps
+	s.dropVoidDepartures(p)
 	p.zkVersion = zkVersion
 	p.hasStateZnode = true
 	s.indexPreferred(p) // updates notPreferred

@@ -10,7 +10,8 @@ import (
 // renewEpochs gives a partition a new leader epoch if its leader has restarted while there was no controller. Such a leader
 // may have lost records that other replicas or remote segments still have. If it wrote the same offsets in the same epoch
 // again, the old copies would pass for copies of the new records. A partition with one replica and no tiered storage has no
-// such copies, and is skipped.
+// such copies, so it is skipped to keep the start fast. But if its broker has logs in doubt, it may get a gap. Clients that check
+// epochs notice the loss only if that gap begins a new epoch.
 //
 // renewEpochs runs when this controller takes over. It only writes to ZooKeeper, because the controller's first requests to the
 // brokers contain all states anyway.
@@ -40,7 +41,8 @@ func (e *elector) renewEpochs() error {
 	nextEpoch := func(p *partition) (next zkmeta.PartitionState, mustWrite bool) {
 		next = p.state
 		next.LeaderEpoch++
-		return next, len(p.assignment.Replicas) > 1 || isTiered(p.Topic)
+		mayGetGap := e.st.brokers[p.state.Leader].LogsInDoubt
+		return next, len(p.assignment.Replicas) > 1 || isTiered(p.Topic) || mayGetGap
 	}
 	sendNothing := func(*brokerUpdates, *partition) {}
 	return e.writer.update(restarted, nextEpoch, sendNothing)

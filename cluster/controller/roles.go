@@ -1,6 +1,9 @@
 package controller
 
 import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
@@ -16,6 +19,7 @@ type sharedRole struct {
 	leader, leaderEpoch int32
 	recovering          bool   // the leader is still recovering from an unclean election
 	encoded             []byte // the partition's entry in wire format, up to but without the field IsNew
+	tags                []byte // the entry's tagged fields in wire format, or nil if it has none
 }
 
 // newSharedRole encodes the current state of a partition.
@@ -43,7 +47,15 @@ func newSharedRole(p *partition) *sharedRole {
 		leaderEpoch: p.state.LeaderEpoch,
 		recovering:  p.state.Recovering,
 		encoded:     b,
+		tags:        encodeTags(logend.RoleTags(p.state)),
 	}
+}
+
+func encodeTags(tags kmsg.Tags) []byte {
+	if tags.Len() == 0 {
+		return nil
+	}
+	return tags.AppendEach(wire.AppendUvarint(nil, tags.Len()))
 }
 
 func (u *sharedRole) key() protocol.TopicPartition {
@@ -59,7 +71,7 @@ type role struct {
 	mayCreateLog       bool // the field IsNew: the broker may create the replica, in any log directory
 }
 
-// roleBytes is the size of a role without sharedRole.encoded: one byte for each of the three fields that append adds.
+// roleBytes is the size of a role without sharedRole.encoded and tags: one byte for each of the three fields that append adds.
 const roleBytes = 3
 
 // append appends the role to b, in wire format.
@@ -67,7 +79,10 @@ func (r role) append(b []byte) []byte {
 	b = append(b, r.encoded...)
 	b = wire.AppendBool(b, r.mayCreateLog)
 	b = wire.AppendBool(b, r.recovering) // the leader recovery state is 0 or 1
-	const flexible = true                // the entry ends with tagged fields, of which there are none
+	if r.tags != nil {
+		return append(b, r.tags...)
+	}
+	const flexible = true
 	return wire.AppendNoTags(b, flexible)
 }
 

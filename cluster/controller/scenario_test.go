@@ -316,6 +316,7 @@ func (s *scenario) write(t *testing.T, d *datadriven.TestData) string {
 	tc.must(err)
 	state := states[0].State
 	state.ISR = idsArg(t, d, "isr")
+	state.Departures = nil // other programs do not know them
 	d.MaybeScanArgs(t, "leader", &state.Leader)
 	d.MaybeScanArgs(t, "controller", &state.ControllerEpoch)
 	data, err := state.Encode()

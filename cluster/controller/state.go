@@ -14,6 +14,7 @@ import (
 // controller's event loop. Its methods do no I/O and do not read the clock.
 type state struct {
 	brokers      map[int32]*broker // the live ones
+	admissions   zkmeta.Admissions
 	topics       map[string]*topic
 	byID         map[protocol.TopicID]*topic
 	partitions   int                  // the number of partitions in all topics

@@ -21,6 +21,9 @@ func (t *term) load() error {
 	for _, b := range live {
 		t.st.brokers[b.ID] = &broker{LiveBroker: b, offline: map[protocol.TopicPartition]bool{}}
 	}
+	if err := t.loadAdmissions(live); err != nil {
+		return err
+	}
 	all, err := t.topics.list.Next(t.ctx, t.watch.topics)
 	if err != nil {
 		return err

@@ -81,13 +81,17 @@ type Decision struct {
 }
 
 // Choose decides who leads a partition after an event, and which replicas are in its ISR and ELR (eligible leader replicas, KIP-966).
-// It does not change its arguments, and the result shares no memory with them.
+// It does not change its arguments, and the result shares no mutable memory with them.
 func Choose(p Partition, e Event) Decision {
 	d := p.chooseLeaderAndISR(e)
 	if d.Decided {
 		d.State.ELR = p.nextELR(e, d.State)
 		// AfterUnclean records that there was an unclean election. It is cleared once all replicas are in the ISR again.
 		d.State.AfterUnclean = d.State.AfterUnclean && len(d.State.ISR) < len(p.replicasAfter(e))
+		d.State.Departures = p.nextDepartures(e, d.State)
+		if !d.State.Recovering {
+			d.State.Recovery = nil
+		}
 	}
 	return d
 }

@@ -25,7 +25,12 @@ import (
 //	demoted=(…) unreachable=(…) down=(…) broken=(A,B)    each of these states includes those before it; a link
 //	min=N [unclean]                the topic's settings; min.insync.replicas is 1 by default
 //	[unconfirmed] [waiting]        the status of the leader
+//	departed=(BROKER,EPOCH,…)      the departures; the result shows them if this argument is there, even if it is empty
+//	kafka=(…)                      these brokers may fetch while they stop
+//	recovery=LIMIT                 the Recovery of the state
 //	leaves=(…) proposal=(…)        the fields of the event
+//
+// The command "gap" is FindGap for the leader. With the argument "gap", the result of an unclean election shows the gap of its leader.
 //
 // Each input line is the log of a replica that has responded. The limit of a wait is five minutes.
 //
@@ -36,9 +41,19 @@ func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			p := partitionOf(t, d)
+			if d.Cmd == "gap" {
+				return describeGap(FindGap(p, p.State.Leader))
+			}
 			before := fmt.Sprint(p.State, p.Replicas)
 			decision := Choose(p, eventOf(t, d))
 			described := describe(decision)
+			if d.HasArg("departed") && decision.Decided {
+				described += describeDepartures(decision.State.Departures)
+			}
+			if d.HasArg("gap") {
+				described += "\n" + describeGap(gapAfterUnclean(p, decision.State))
+			}
+			clear(decision.State.Departures)
 			clear(decision.State.ISR)
 			clear(decision.State.ELR)
 			if after := fmt.Sprint(p.State, p.Replicas); after != before {
@@ -68,6 +83,13 @@ func partitionOf(t *testing.T, d *datadriven.TestData) Partition {
 	d.MaybeScanArgs(t, "leader", &p.State.Leader)
 	d.MaybeScanArgs(t, "epoch", &p.State.LeaderEpoch)
 	d.MaybeScanArgs(t, "min", &p.MinInSync)
+	for pair := range slices.Chunk(ids(t, d, "departed"), 2) {
+		p.State.Departures = append(p.State.Departures, zkmeta.Departure{Broker: pair[0], LeaderEpoch: pair[1]})
+	}
+	if d.HasArg("recovery") {
+		p.State.Recovery = &zkmeta.Recovery{}
+		d.ScanArgs(t, "recovery", &p.State.Recovery.Limit)
+	}
 	if d.HasArg("unconfirmed") {
 		p.LeaderStatus = LeaderUnconfirmed
 	}
@@ -91,7 +113,7 @@ func partitionOf(t *testing.T, d *datadriven.TestData) Partition {
 		return Replica{
 			Demoted: is("demoted") || unreachable, Unreachable: unreachable, Down: is("down"),
 			Registered: live(id) || is("failed"), Online: live(id), Stopping: is("stopping"), Evicted: is("evicted"),
-			Uninterrupted: is("uninterrupted"), RefusesLogQuery: is("refusing"),
+			Uninterrupted: is("uninterrupted"), RefusesLogQuery: is("refusing"), StopsFetching: is("stopping") && !is("kafka"),
 		}
 	}
 	for line := range strings.Lines(d.Input) {
@@ -172,6 +194,26 @@ func describe(d Decision) string {
 		out += ", gives up " + text.Join(d.Absent, ",")
 	}
 	return out
+}
+
+func describeDepartures(all []zkmeta.Departure) (out string) {
+	for _, d := range all {
+		out += fmt.Sprintf(", %d left before epoch %d", d.Broker, d.LeaderEpoch)
+	}
+	return out
+}
+
+// gapAfterUnclean returns the gap that the leader finds. It knows only the new state and its own log.
+func gapAfterUnclean(before Partition, next zkmeta.PartitionState) Gap {
+	own := map[int32]logend.Log{next.Leader: before.Logs[next.Leader]}
+	return FindGap(Partition{State: next, Replicas: before.Replicas, Logs: own}, next.Leader)
+}
+
+func describeGap(g Gap) string {
+	if !g.Exists() {
+		return "no gap"
+	}
+	return fmt.Sprintf("gap from %d to %d, %d certainly lost, %s", g.From, g.To, g.Committed-g.From, g.Cause)
 }
 
 // ids reads a list of brokers, "name=(1,2,3)" or "name=1". It returns nil if the argument is missing.

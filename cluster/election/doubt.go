@@ -36,7 +36,7 @@ func (p *Partition) compareLogs() Decision {
 	// The elected leader comes first, so that it wins among equal logs. The filter lists it again, since p.Logs has its log too.
 	// That does no harm.
 	responded := append([]int32{elected}, lists.Filter(p.Replicas, p.hasResponded)...)
-	absent := lists.WithoutFunc(p.Replicas, p.hasResponded)
+	absent := lists.WithoutFunc(p.Replicas, func(id int32) bool { return p.hasResponded(id) || p.isBehind(id) })
 	if len(absent) == 0 {
 		return p.electMostComplete(responded)
 	}

@@ -29,14 +29,13 @@ type Gap struct {
 // Exists reports whether the gap has any offset.
 func (g Gap) Exists() bool { return g.To > g.From }
 
-// FindGap returns the gap that a replica must append before it leads. p.Logs must have its log. p.State is the state in which
-// the records were committed, so it is the one before an unclean election.
+// FindGap returns the gap that a replica must append before it leads. p.Logs must have its log.
 func FindGap(p Partition, leader int32) Gap {
-	end := p.Logs[leader].End
-	committed := end.Offset
-	for _, log := range p.Logs {
-		committed = max(committed, log.Committed)
+	if p.State.Recovering {
+		p = p.withRecovery(leader)
 	}
+	end := p.Logs[leader].End
+	committed := max(end.Offset, p.highestCommitted())
 	limit, isKnown := p.offsetLimit(committed > end.Offset, committed)
 	if !isKnown {
 		missedEpochs := min(max(p.State.LeaderEpoch-end.Epoch, 1), maxMissedEpochs)
@@ -46,6 +45,14 @@ func FindGap(p Partition, leader int32) Gap {
 		return Gap{}
 	}
 	return Gap{From: end.Offset, To: limit, Committed: committed, Cause: p.causeOfLoss()}
+}
+
+// highestCommitted returns the highest high watermark that a replica knows.
+func (p *Partition) highestCommitted() (committed int64) {
+	for _, log := range p.Logs {
+		committed = max(committed, log.Committed)
+	}
+	return committed
 }
 
 // offsetLimit returns an offset above all lost ones, or 0 if none is lost. Any replica that had all committed records would do for
@@ -78,7 +85,10 @@ func (p *Partition) causeOfLoss() replicastatus.Cause {
 		}
 		strongest = max(strongest, log.Doubt)
 	}
-	if strongest == replicastatus.Missing {
+	switch strongest {
+	case replicastatus.NoDoubt: // only the controller has seen the logs in doubt
+		return replicastatus.UncleanElection
+	case replicastatus.Missing:
 		return replicastatus.MissingLog
 	}
 	return replicastatus.ShortLog

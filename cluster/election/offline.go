@@ -72,7 +72,8 @@ func (p *Partition) electOutsideISR() Decision {
 	if len(candidates) > 1 && p.Logs == nil {
 		return Decision{NeedsLogs: true} // the caller asks the replicas for their logs, and tries again
 	}
-	leader := p.mostComplete(lists.Filter(candidates, p.hasResponded))
+	// An intact replica comes first, so that it wins among equal logs. It needs no gap.
+	leader := p.mostComplete(slices.Concat(lists.Filter(candidates, p.isIntact), lists.Filter(candidates, p.hasResponded)))
 	if leader == zkmeta.NoLeader { // no candidate has reported its log, so a member of the ISR is the best guess
 		leader = first(candidates, p.inISR)
 	}
@@ -81,6 +82,7 @@ func (p *Partition) electOutsideISR() Decision {
 	}
 	d := p.elect(leader, []int32{leader})
 	d.State.Recovering = true
+	d.State.Recovery = p.recoveryOf(leader)
 	d.State.AfterUnclean = true
 	return d
 }

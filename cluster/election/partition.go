@@ -52,6 +52,10 @@ type Replica struct {
 	Uninterrupted bool
 	// RefusesLogQuery means that its broker does not allow or support the request that fills Partition.Logs.
 	RefusesLogQuery bool
+	// StopsFetching means that its broker is Stopping, and is known to fetch nothing outside of the ISR from now on.
+	StopsFetching bool
+	// LastBrokerEpoch identifies the last registration of its broker; see zkmeta.Admissions.
+	LastBrokerEpoch int64
 }
 
 // LeaderStatus is what the controller knows about a partition's leader.

@@ -29,7 +29,9 @@ func (m *Monitor) isReportedStray(tp protocol.TopicPartition) bool {
 // removed, and leaderEpoch is the partition's current epoch. If the restore lies between the two, the follower has records from before
 // the restore that its leader lacks. The follower's log is a stray log from then on.
 func (m *Monitor) CheckTruncation(tp protocol.TopicPartition, recordEpoch, leaderEpoch int32) error {
-	if !m.RestoreLiesBetween(recordEpoch, leaderEpoch) {
+	// A restore raises all leader epochs by at least EpochMargin (a million). Elections alone do not get near half of that.
+	restoreLiesBetween := int64(leaderEpoch)-int64(recordEpoch) >= EpochMargin/2
+	if !m.state.Load().Exists() || !restoreLiesBetween {
 		return nil
 	}
 	m.mu.Lock()
@@ -40,12 +42,6 @@ func (m *Monitor) CheckTruncation(tp protocol.TopicPartition, recordEpoch, leade
 		m.wake()
 	}
 	return fmt.Errorf("%v has records from before the restore that its leader lacks; run gracchus restore --pending to see what to do", tp)
-}
-
-// RestoreLiesBetween reports whether the metadata was restored between two leader epochs of a partition.
-func (m *Monitor) RestoreLiesBetween(recordEpoch, leaderEpoch int32) bool {
-	// A restore raises all leader epochs by at least EpochMargin (a million). Elections alone do not get near half of that.
-	return m.state.Load().Exists() && int64(leaderEpoch)-int64(recordEpoch) >= EpochMargin/2
 }
 
 // updateStrays reports this broker's new stray logs, and deletes those that the operator has given up.

@@ -28,7 +28,11 @@ func (b *Broker) CheckRoles(ctx context.Context) error {
 			continue
 		}
 		topic, _ := view.Topic(e.Topic)
-		changes = append(changes, roleOf(e, topic.ID, known.Replicas))
+		change := roleOf(e, topic.ID, known.Replicas)
+		if _, hasDeparted := e.State.DepartureOf(b.ID); hasDeparted {
+			change.Leader = cluster.NoLeader // elections rely on it that this broker fetches nothing until it has registered again
+		}
+		changes = append(changes, change)
 		// Find the topic's entry in updates, or append a new one.
 		update := protocol.TopicEntry(&updates, indexes, e.Topic, func() cluster.TopicUpdate {
 			return cluster.TopicUpdate{Name: e.Topic, ID: topic.ID}
