@@ -19,13 +19,14 @@ import (
 const (
 	// limitCheckInterval is how often the rates are measured.
 	limitCheckInterval = 5 * time.Second
-	// headroomIntervals is the number of such intervals that a headroom lasts. The limit is renewed after half of them, so a slow
-	// disk has 20 s for that.
+	// headroomIntervals is the number of such intervals that a headroom lasts. The limit is renewed before half of them
+	// are over, so a slow disk has 20 s for that.
 	headroomIntervals = 8
 	minOffsetHeadroom = 10_000
 	// idleBeforeNoLimit is the time without an append after which a log is synced, and needs no limit. A power failure then
 	// provably costs it nothing. But its next record waits for a write of the file.
 	idleBeforeNoLimit = 4 * time.Minute
+	minSpareLines     = 1000
 )
 
 // offsetLimits stores the offset limits of one directory's logs. It implements commitlog.LimitStore.
@@ -39,7 +40,10 @@ type offsetLimits struct {
 	mu       sync.Mutex // held while the file is written; guards the fields below
 	entries  map[*partitionLog]*limitEntry
 	stale    map[protocol.TopicPartition]bool // the file has an entry for these partitions, whose logs are gone
-	outdated bool                             // the file must be written
+	outdated bool                             // the file must be rewritten
+	// spareLines is how many lines may be appended to the file before it is rewritten. It is 0 until this process has written the
+	// file, because a crash may have left an incomplete line.
+	spareLines int
 }
 
 // limitEntry is the state of a log that has a limit, or has asked for one.
@@ -47,7 +51,7 @@ type limitEntry struct {
 	limit        int64 // as in the file; 0 if it has no entry yet
 	headroom     int64
 	lastAppendAt time.Time
-	hasAsked     bool
+	hasGrown     bool // the log has got records since the limit was set
 	isIdle       bool // the log is synced, and its entry can go
 }
 
@@ -87,7 +91,7 @@ func (o *offsetLimits) removeStale(tp protocol.TopicPartition) error {
 	if !o.stale[tp] {
 		return nil
 	}
-	return o.write()
+	return o.rewrite()
 }
 
 // run works until ctx ends.
@@ -115,11 +119,14 @@ func (o *offsetLimits) measure(now time.Time) (idle []*partitionLog) {
 		appended := pl.log.Limit().TakeAppended()
 		if appended > 0 {
 			e.lastAppendAt = now
-			e.isIdle = false
+			e.hasGrown = true
 		}
 		// The headroom shrinks slowly, so that it is still there for a producer that writes in bursts.
 		e.headroom = max(headroomFor(appended), e.headroom-e.headroom/10)
-		if e.limit > pl.log.EndOffset()+2*e.headroom {
+		// One rewrite renews the limits of all logs, shortly before the first of them would ask.
+		left := e.limit - pl.log.EndOffset()
+		isLow := e.hasGrown && left < e.headroom*5/8
+		if isLow || left > 2*e.headroom {
 			o.outdated = true
 		}
 		if now.Sub(e.lastAppendAt) >= idleBeforeNoLimit || !pl.log.Limit().IsNeeded() {
@@ -164,9 +171,28 @@ func (o *offsetLimits) update() {
 	o.updateLocked()
 }
 
-// updateLocked writes the file if a log has asked for that, or the file is outdated. If the disk is full, the logs are synced
-// instead (see commitlog.Limit.Cover), and the next interval tries again.
+// updateLocked stores new limits for the logs that have asked, and rewrites the file if it is outdated. If the disk is full, the
+// logs are synced instead (see commitlog.Limit.Cover), and the next interval tries again.
 func (o *offsetLimits) updateLocked() {
+	asking := o.takeAsking()
+	if len(asking) == 0 && !o.outdated || !o.dir.online() {
+		return
+	}
+	var err error
+	if o.outdated || len(asking) > o.spareLines {
+		err = o.rewrite()
+	} else { // a rewrite for each of many new logs would take quadratic time
+		o.spareLines -= len(asking)
+		err = o.store(asking, o.dir.appendLimits)
+	}
+	if err != nil && o.dir.online() && !vfs.IsNoSpace(err) {
+		o.dir.logger.Error("cannot store the offset limits; the logs are synced instead", "dir", o.dir.path, "err", err)
+	}
+}
+
+// takeAsking returns the logs that have asked for a higher limit, each once. The caller holds mu.
+func (o *offsetLimits) takeAsking() []*partitionLog {
+	asking := map[*partitionLog]bool{}
 	for _, tp := range o.asked.take() {
 		pl := o.dir.table.getInDir(o.dir, tp)
 		if pl == nil {
@@ -176,38 +202,42 @@ func (o *offsetLimits) updateLocked() {
 			o.entries[pl] = &limitEntry{}
 		}
 		e := o.entries[pl]
-		e.hasAsked = true
+		e.hasGrown = true
 		e.lastAppendAt = time.Now()
-		o.outdated = true
+		asking[pl] = true
 	}
-	if !o.outdated || !o.dir.online() {
-		return
-	}
-	if err := o.write(); err != nil && o.dir.online() && !vfs.IsNoSpace(err) {
-		o.dir.logger.Error("cannot store the offset limits; the logs are synced instead", "dir", o.dir.path, "err", err)
-	}
+	return slices.Collect(maps.Keys(asking))
 }
 
-// write gives all logs with an entry their next limit. The caller holds mu.
-func (o *offsetLimits) write() error {
+// rewrite gives all logs with an entry their next limit. The caller holds mu.
+func (o *offsetLimits) rewrite() error {
+	o.outdated = true // until it has succeeded
 	// The old limits are the evidence for the doubts, so these must be durable first.
 	if err := o.doubts.saveIfFileLacksDoubt(o.dir); err != nil {
 		return err
 	}
-	logs := slices.Collect(maps.Keys(o.entries))
+	if err := o.store(slices.Collect(maps.Keys(o.entries)), o.dir.writeLimits); err != nil {
+		return err
+	}
+	clear(o.stale)
+	o.outdated = false
+	o.spareLines = max(minSpareLines, len(o.entries))
+	return nil
+}
+
+// store passes the next limits of logs to write, and then lets the logs use them. The caller holds mu.
+func (o *offsetLimits) store(logs []*partitionLog, write func([]checkpointEntry) error) error {
 	next := make([]checkpointEntry, len(logs))
 	for i, pl := range logs {
 		next[i] = checkpointEntry{tp: pl.tp, offset: o.entries[pl].nextLimit(pl)}
 	}
-	if err := o.dir.writeLimits(next); err != nil {
+	if err := write(next); err != nil {
 		o.outdated = true
 		return err
 	}
 	for i, pl := range logs {
 		o.apply(pl, next[i].offset)
 	}
-	clear(o.stale)
-	o.outdated = false
 	return nil
 }
 
@@ -218,7 +248,7 @@ func (e *limitEntry) nextLimit(pl *partitionLog) int64 {
 	e.headroom = max(e.headroom, headroomFor(appended))
 	wanted := pl.log.EndOffset() + e.headroom
 	switch {
-	case e.hasAsked || appended > 0:
+	case e.hasGrown || appended > 0:
 	case e.isIdle:
 		wanted = 0
 	default: // a higher limit would only make the gap larger
@@ -234,7 +264,7 @@ func (e *limitEntry) nextLimit(pl *partitionLog) int64 {
 func (o *offsetLimits) apply(pl *partitionLog, limit int64) {
 	e := o.entries[pl]
 	e.limit = limit
-	e.hasAsked = false
+	e.hasGrown = false
 	e.isIdle = false
 	pl.log.Limit().Set(limit, limit-e.headroom/2)
 	if limit == 0 {

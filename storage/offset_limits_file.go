@@ -1,9 +1,11 @@
 package storage
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"slices"
 	"time"
 
@@ -11,8 +13,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// limitsFile has the offset limits of a log directory, in the format of Kafka's checkpoint files. A log without an entry has
-// acknowledged only synced records. The first append creates the file, and a clean stop removes it. Kafka ignores it.
+// limitsFile has the offset limits of a log directory. It begins like one of Kafka's checkpoint files, and further entries may
+// have been appended. A log without an entry has acknowledged only synced records. The first record creates the file, and a clean
+// stop removes it. Kafka ignores it.
 const limitsFile = "gracchus-offset-limits"
 
 // savedLimits is the content of that file at the broker's start.
@@ -43,13 +46,50 @@ func (d *directory) loadLimits() (savedLimits, error) {
 	return savedLimits{limits: limits}, nil
 }
 
-// parseLimits is stricter than parseCheckpoint. A file that is cut off must not pass for one with fewer or lower limits.
+// parseLimits returns the highest limit of each partition. The entries that the header counts must be intact, because they were
+// written atomically. A damaged later one is from an append that a crash has interrupted, so no log has used it.
 func parseLimits(data []byte) (map[protocol.TopicPartition]int64, error) {
-	const headerLines = 2
-	if len(splitLines(data)) < headerLines || data[len(data)-1] != '\n' {
+	const headerLines = 2 // the version and the count
+	lines := splitLines(data[:bytes.LastIndexByte(data, '\n')+1])
+	if len(lines) < headerLines {
 		return nil, fmt.Errorf("%w: it is cut off", errCheckpoint)
 	}
-	return parseCheckpoint(data)
+	count, err := parseNumber(lines[1], int64(len(lines)-headerLines))
+	if err != nil {
+		return nil, fmt.Errorf("%w: count line: %w", errCheckpoint, err)
+	}
+	counted, appended := lines[:headerLines+count], lines[headerLines+count:]
+	limits, err := parseCheckpoint(bytes.Join(counted, []byte("\n")))
+	if err != nil {
+		return nil, err
+	}
+	for _, line := range appended {
+		if entry, err := parseCheckpointEntry(line); err == nil {
+			limits[entry.tp] = max(limits[entry.tp], entry.offset)
+		}
+	}
+	return limits, nil
+}
+
+// appendLimits durably adds entries to the file.
+func (d *directory) appendLimits(entries []checkpointEntry) (err error) {
+	var data []byte
+	for _, e := range entries {
+		data = appendCheckpointEntry(data, e)
+	}
+	f, err := d.fs.OpenFile(d.join(limitsFile), os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	if _, err := f.WriteAt(data, size); err != nil {
+		return err
+	}
+	return f.Sync()
 }
 
 // writeLimits replaces the file. It leaves out the entries with the offset 0.
@@ -74,20 +114,17 @@ func (d *directory) removeLimits() error {
 	return err
 }
 
-// load takes over the limits of the logs that were opened. They keep them until they are idle, because kill -9 leaves
-// records unsynced.
+// load keeps the limits of the logs that were opened until these are idle, because kill -9 leaves records unsynced. It may leave
+// the file unsynced too, so the logs use their limits only after a rewrite.
 func (o *offsetLimits) load(saved savedLimits) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.outdated = saved.isDamaged
+	o.outdated = saved.isDamaged || len(saved.limits) > 0
 	for tp, limit := range saved.limits {
-		pl := o.dir.table.getInDir(o.dir, tp)
-		if pl == nil {
+		if pl := o.dir.table.getInDir(o.dir, tp); pl != nil {
+			o.entries[pl] = &limitEntry{limit: limit, headroom: minOffsetHeadroom, lastAppendAt: time.Now()}
+		} else {
 			o.stale[tp] = true
-			o.outdated = true
-			continue
 		}
-		o.entries[pl] = &limitEntry{headroom: minOffsetHeadroom, lastAppendAt: time.Now()}
-		o.apply(pl, limit)
 	}
 }

@@ -106,12 +106,12 @@ func TestLimitFollowsTheRate(t *testing.T) {
 	})
 }
 
-// countLimitWrites returns a file system that counts how often the file of the limits is replaced.
+// countLimitWrites returns a file system that counts the syncs of the file of the limits.
 func countLimitWrites(mem *vfstest.Mem) (*vfstest.Faults, *atomic.Int64) {
 	faults := vfstest.NewFaults(mem)
 	writes := new(atomic.Int64)
 	faults.Inject(func(c vfstest.Call) error {
-		if c.Op == vfstest.OpRename && strings.Contains(c.Name, limitsFile) {
+		if c.Op == vfstest.OpSync && strings.Contains(c.Name, limitsFile) {
 			writes.Add(1)
 		}
 		return nil
@@ -164,6 +164,67 @@ func TestLogsShareAWriteOfTheLimits(t *testing.T) {
 	}
 	if n := writes.Load(); n != 1 {
 		t.Errorf("%d writes of the limits, want 1", n)
+	}
+}
+
+func TestFirstRecordsOfManyLogsCostLinearWrites(t *testing.T) {
+	const logs = 1500
+	faults := vfstest.NewFaults(vfstest.NewMem())
+	var written atomic.Int64
+	faults.Inject(func(c vfstest.Call) error {
+		if strings.Contains(c.Name, limitsFile) {
+			written.Add(int64(c.Len))
+		}
+		return nil
+	})
+	s := loadedAfterBoot(t, faults, "1", "/a")
+	defer stop(t, s)
+	for i := range int32(logs) {
+		acknowledge(t, mustCreate(t, s, tp("t", i)), 1)
+	}
+	if n, most := written.Load(), int64(3*logs*len("t 1000 10001\n")); n > most {
+		t.Errorf("the limits of %d logs have taken %d bytes, want at most %d", logs, n, most)
+	}
+}
+
+func TestLimitThatKillLeftUnsyncedIsNotUsed(t *testing.T) {
+	mem := vfstest.NewMem()
+	s := loadedAfterBoot(t, mem, "1", "/a")
+	createLarge(t, s, tp("t", 0))
+	must(t, mem.SyncDir("/a"))
+	mem = killed(t, s, mem)
+	must(t, vfs.WriteFile(mem, "/a/"+limitsFile, []byte("0\n1\nt 0 10000\n"), false))
+	s = loadedAfterBoot(t, mem, "1", "/a")
+	defer stop(t, s)
+	log, _ := s.Log(tp("t", 0))
+	acknowledge(t, log, 10)
+	if e, end := afterPowerLoss(t, mem, "/a"); max(end, e.Limit) < 10 {
+		t.Errorf("the log ends at %d with %+v, after 10 acknowledged records", end, e)
+	}
+}
+
+func TestParseLimits(t *testing.T) {
+	for content, want := range map[string]int64{ // −1: damaged
+		"0\n0\n":                            0,
+		"0\n1\nt 0 100\n":                   100,
+		"0\n1\nt 0 100\nt 0 300\nt 0 200\n": 300,
+		"0\n1\nt 0 100\nt 0 3000":           100,
+		"0\n1\nt 0 100\nt 0 30\x00\x00\n":   100,
+		"":                                  -1,
+		"0\n":                               -1,
+		"0\n2\nt 0 100\n":                   -1,
+		"0\n1\nt 0 10":                      -1,
+		"0\n1\nt 0 1\x00\x00\n":             -1,
+		"1\n1\nt 0 100\n":                   -1,
+	} {
+		limits, err := parseLimits([]byte(content))
+		got := limits[tp("t", 0)]
+		if err != nil {
+			got = -1
+		}
+		if got != want {
+			t.Errorf("%q has the limit %d (%v), want %d", content, got, err, want)
+		}
 	}
 }
 
