@@ -22,6 +22,7 @@ func (p *parts) startRelay(ctx context.Context) (err error) {
 		Peers:             p.peers,
 		NextProducerID:    p.producerIDs.Next,
 		StoredPartitions:  p.zk.Topics.PartitionCount,
+		RecordLosses:      p.losses.Record,
 		Logger:            p.levels.Logger(relayLogger),
 	})
 	if err != nil {

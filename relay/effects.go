@@ -10,7 +10,7 @@ import (
 )
 
 // A relay partition produces copies of its records to other topics, the "targets". Its state machine works in steps, and does no
-// network I/O. Each step returns "effects": batches to send, a request for a producer id, or a new log start offset.
+// network I/O. Each step returns "effects": for example batches to send, or a new log start offset.
 //
 // This file carries out each effect in a goroutine of its own. Only the goroutine of the partition's worker may use the state
 // machine, so an effect returns an applyFunc, which that goroutine calls to pass the result on.
@@ -22,6 +22,15 @@ const producerIDBackoff = 100 * time.Millisecond
 func (r *runner) startEffects(ctx context.Context, e *machine.Effects) {
 	for _, s := range e.Sends {
 		r.background(ctx, func() applyFunc { return r.send(ctx, s) })
+	}
+	for _, in := range e.Inspections {
+		r.background(ctx, func() applyFunc { return r.inspect(ctx, in) })
+	}
+	for _, loss := range e.Losses {
+		r.background(ctx, func() applyFunc { return r.recordLoss(ctx, loss) })
+	}
+	for _, repair := range e.Repairs {
+		r.logRepair(repair)
 	}
 	if e.NeedProducerID && !r.askingForID {
 		r.askingForID = true

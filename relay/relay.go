@@ -10,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
 	"github.com/gracchus-mq/gracchus/replica"
 )
@@ -33,16 +34,19 @@ type Config struct {
 	// StoredPartitions returns the number of partitions that a topic has in ZooKeeper, or 0 if it does
 	// not exist.
 	StoredPartitions func(ctx context.Context, topic string) (int32, error)
-	Logger           *slog.Logger
+	// RecordLosses stores reports about copies that are lost for good.
+	RecordLosses func(context.Context, []replicastatus.Loss) error
+	Logger       *slog.Logger
 }
 
 // Relay runs the relay partitions that this broker leads. It is safe for concurrent use.
 type Relay struct {
-	cfg        Config
-	sender     *sender    // writes to the target topics
-	memory     memory     // counts the use of MemoryBytes and CacheBytes
-	semaphores semaphores // enforce PayloadSlots and LargePayloadSlots
-	refusals   refusals   // when records were last refused for lack of memory
+	cfg         Config
+	sender      *sender       // writes to the target topics
+	memory      memory        // counts the use of MemoryBytes and CacheBytes
+	semaphores  semaphores    // enforce PayloadSlots and LargePayloadSlots
+	targetReads chan struct{} // enforces maxTargetReads
+	refusals    refusals      // when records were last refused for lack of memory
 
 	// mu guards the fields below. It is never held while waiting.
 	mu      sync.RWMutex
@@ -56,12 +60,13 @@ type Relay struct {
 // leadership of a partition.
 func New(cfg Config) (*Relay, error) {
 	hasDependencies := cfg.View != nil && cfg.Replicas != nil && cfg.Peers != nil && cfg.Logger != nil
-	hasFunctions := cfg.NextProducerID != nil && cfg.StoredPartitions != nil
+	hasFunctions := cfg.NextProducerID != nil && cfg.StoredPartitions != nil && cfg.RecordLosses != nil
 	hasLimits := cfg.MemoryBytes > 0 && cfg.PayloadSlots > 0 && cfg.LargePayloadSlots > 0
 	if !hasDependencies || !hasFunctions || !hasLimits {
 		return nil, errors.New("relay: the configuration is not complete")
 	}
 	r := &Relay{cfg: cfg, sender: newSender(cfg), semaphores: newSemaphores(cfg), workers: map[protocol.TopicPartition]*worker{}}
+	r.targetReads = make(chan struct{}, maxTargetReads)
 	r.memory.pending.Limit = cfg.MemoryBytes
 	r.memory.cached.Limit = cfg.CacheBytes
 	cfg.Replicas.AddAppendCheck(r.admit)

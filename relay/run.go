@@ -21,6 +21,8 @@ const (
 	linger = 2 * time.Millisecond
 	// A step is small if it sends fewer than smallStepBytes, and leaves no work for the next step.
 	smallStepBytes = 32 << 10
+	// maxKeepMS keeps sums of times from overflowing.
+	maxKeepMS = 366 * 24 * 3_600_000
 )
 
 // A runner drives the state machine of one relay partition, from its load until an error or the end of the leadership. Its loop
@@ -33,6 +35,7 @@ type runner struct {
 	// through Config.Reserve, before it handles compressed or large records. The runner releases the slots after each step.
 	reservation reservation
 
+	viewChanged   <-chan struct{} // closed if the view has changed since the state machine was last told so
 	results       chan applyFunc
 	goroutines    sync.WaitGroup // those that carry out effects
 	askingForID   bool           // a request for a producer id is under way
@@ -80,6 +83,7 @@ func (r *runner) loop(ctx context.Context) error {
 func (r *runner) step(ctx context.Context, timer *time.Timer) error {
 	began := time.Now()
 	now := began.UnixMilli()
+	r.noticeViewChange()
 	e, err := r.machine.Step(now)
 	if err != nil {
 		return err
@@ -95,6 +99,26 @@ func (r *runner) step(ctx context.Context, timer *time.Timer) error {
 		time.Sleep(linger - time.Since(began))
 	}
 	return nil
+}
+
+// noticeViewChange tells the state machine if the cluster's metadata has changed. A target with a new leader may take copies again,
+// or may have lost some.
+func (r *runner) noticeViewChange() {
+	select {
+	case <-r.viewChanged:
+		r.viewChanged = r.w.relay.cfg.View.Snapshot().Replaced()
+		r.machine.TargetsChanged()
+	default:
+	}
+}
+
+// keepMS returns how long finished records stay for targets that lose their copies.
+func (r *runner) keepMS() int64 {
+	log, err := r.w.leadership.Log()
+	if err != nil {
+		return maxKeepMS
+	}
+	return min(log.Config().FileDeleteDelayMS, maxKeepMS)
 }
 
 // publishCounts shows the state machine's counts to other goroutines, and adds its memory to the usage of the whole broker. Then it
@@ -131,6 +155,7 @@ func (r *runner) settings() (*relayconfig.Settings, error) {
 // load rebuilds the state machine from the partition's log.
 func (r *runner) load(ctx context.Context) (err error) {
 	began := time.Now()
+	r.viewChanged = r.w.relay.cfg.View.Snapshot().Replaced()
 	log := partitionLog{
 		leadership: r.w.leadership,
 		appending:  r.w.gauge.countAsHandled, // so that the relay's own control records do not count as unread
@@ -142,6 +167,8 @@ func (r *runner) load(ctx context.Context) (err error) {
 		Log:        log,
 		Reserve:    r.reservation.reserve,
 		Partitions: r.w.relay.partitions,
+		Leadership: r.w.relay.leadershipOf,
+		KeepMS:     r.keepMS,
 		Pressure:   r.w.relay.pressure, // reports which memory limits of the broker are exceeded
 	}, nowMS())
 	if err != nil {
@@ -165,16 +192,10 @@ func (r *runner) load(ctx context.Context) (err error) {
 
 // wait waits for a reason to take the next step, and applies all results that have arrived.
 func (r *runner) wait(ctx context.Context, timer *time.Timer) error {
-	// A blocked target may get a new leader, so a change of the cluster's metadata is a reason to retry at once.
-	var viewChanged <-chan struct{}
-	if r.machine.IsBlocked() {
-		viewChanged = r.w.relay.cfg.View.Snapshot().Replaced()
-	}
 	select {
 	case <-ctx.Done():
 	case <-timer.C:
-	case <-viewChanged:
-		r.machine.RetryNow()
+	case <-r.viewChanged:
 	case <-r.w.changed: // the log or the settings have changed
 	case response := <-r.w.requests: // somebody asks for the partition's status
 		response <- relaystatus.Partition{Blocked: r.machine.Blocked(), Next: r.machine.Next()}

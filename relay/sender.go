@@ -49,12 +49,12 @@ func (s *sender) sendToOne(ctx context.Context, req machine.Send) machine.Result
 	if req.Batch == nil {
 		return s.probe(ctx, req.Target)
 	}
-	invalid, err := s.producer.Send(ctx, req.Target, req.Batch, optionsOf(req))
+	result, err := s.producer.Send(ctx, req.Target, req.Batch, optionsOf(req))
 	// Return the buffer to its pool, but not after an error: a connection may then still be sending it.
 	if err == nil {
 		machine.Recycle(req.Batch)
 	}
-	return resultOf(req.Target, invalid, err)
+	return resultOf(req.Target, result, err)
 }
 
 // sendToAll sends one batch to several target partitions. For the targets that this broker leads, it reuses the same buffer,
@@ -76,24 +76,27 @@ func (s *sender) sendToAll(
 		req.Batch.ReplaceProducer(to.ProducerID, to.Epoch, to.Sequence) // the writes are idempotent, separately for each target
 		appended := s.producer.AppendHere(to.Target, req.Batch, optionsOf(req))
 		if appended.Done() { // Wait returns at once
-			invalid, err := appended.Wait(ctx)
-			results = append(results, resultOf(to.Target, invalid, err))
+			result, err := appended.Wait(ctx)
+			results = append(results, resultOf(to.Target, result, err))
 			continue
 		}
 		runLater(func() machine.Result { // the batch is in the log, and waits for the followers
 			ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 			defer cancel()
-			invalid, err := appended.Wait(ctx)
-			return resultOf(to.Target, invalid, err)
+			result, err := appended.Wait(ctx)
+			return resultOf(to.Target, result, err)
 		})
 	}
 	machine.Recycle(req.Batch)
 	return results
 }
 
-// resultOf returns the result of a write. invalid has the indexes of the records that the target has refused.
-func resultOf(target protocol.TopicPartition, invalid []int32, err error) machine.Result {
-	return machine.Result{Target: target, Outcome: outcomeOf(err), Err: err, Invalid: invalid}
+// resultOf returns the result of a write.
+func resultOf(target protocol.TopicPartition, r produce.Result, err error) machine.Result {
+	if err != nil { // it may still mean that the batch is written
+		r.Offset = -1
+	}
+	return machine.Result{Target: target, Outcome: outcomeOf(err), Offset: r.Offset, Err: err, Invalid: r.Invalid}
 }
 
 // probe asks ZooKeeper whether a target exists. The broker's view of the cluster is not enough: it

@@ -113,6 +113,8 @@ func (h *fetchRecords) serve(ctx context.Context, r *server.Request, parsed *fet
 		wakeups = new(replica.Wakeups)
 		req.Wakeups = wakeups
 		setFollowerRights(req, admission)
+	} else if r.IsBrokerRead() {
+		req.Subject = acl.Unrestricted
 	}
 	// A consumer may know a new leader epoch before this broker does. Its fetch then waits briefly until the broker knows it too.
 	// A fetch that uses the shared memory skips this wait, because other requests need that memory.

@@ -39,7 +39,10 @@ func (h *replicaHandlers) listOffsets(
 	if r.Header.Version == 0 {
 		maxTimes = maxRepeats
 	}
-	mayDescribe := authorizeAll(r, acl.Describe, acl.Topic, req.Topics, func(t *kmsg.ListOffsetsRequestTopic) string { return t.Topic })
+	var mayDescribe server.Verdict // nil allows all
+	if !r.IsBrokerRead() {
+		mayDescribe = authorizeAll(r, acl.Describe, acl.Topic, req.Topics, func(t *kmsg.ListOffsetsRequestTopic) string { return t.Topic })
+	}
 	var searches []remoteSearch
 	for n, t := range req.Topics {
 		out := kmsg.ListOffsetsResponseTopic{Topic: t.Topic, Partitions: make([]kmsg.ListOffsetsResponseTopicPartition, len(t.Partitions))}

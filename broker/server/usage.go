@@ -103,6 +103,11 @@ func (r *Request) IsBrokerProduce() bool {
 	return r.Header.Key == protocol.Produce && r.Header.ClientID == protocol.RelayClientID && r.AllowsCluster(acl.ClusterAction)
 }
 
+// IsBrokerRead reports whether this is a request with which a broker reads such records back. Like a follower, it may read all topics.
+func (r *Request) IsBrokerRead() bool {
+	return r.Header.ClientID == protocol.RelayClientID && r.ServesBrokers() && r.AllowsCluster(acl.ClusterAction)
+}
+
 // throttle ends the counting for a request. If the client has exceeded a quota, it delays the reading of the connection's next
 // request, writes the throttle time into the response, and returns that time. response is nil if the client gets none.
 func (c *conn) throttle(u *usage, response *Response) time.Duration {

@@ -118,13 +118,15 @@ func (l *link) write(ctx context.Context, c *call) {
 	}
 }
 
-// clientID returns the client id of the link's requests. The links that produce records use RelayClientID. With that id
-// and the permission ClusterAction, the sending broker needs no ACL on the topic, and its requests count against no quota.
+// clientID returns the client id of the link's requests. The links that produce records, or read them back, use RelayClientID.
+// With that id and the permission ClusterAction, the sending broker needs no ACL on the topic, and its requests count against no quota.
 func (l *link) clientID() string {
-	if l.key.purpose == ForRelay || l.key.purpose == ForRelayRetries || l.key.purpose == ForRemoteMetadataWrites {
+	switch l.key.purpose {
+	case ForRelay, ForRelayRetries, ForRelayReads, ForRemoteMetadataWrites:
 		return protocol.RelayClientID
+	default:
+		return l.pool.cfg.ClientID
 	}
-	return l.pool.cfg.ClientID
 }
 
 // failQueued fails up to n queued calls, the oldest first.

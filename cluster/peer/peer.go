@@ -55,6 +55,8 @@ const (
 	ForRelay
 	// ForRelayRetries is for such records whose last attempt has failed. They must not hold up the other records.
 	ForRelayRetries
+	// ForRelayReads is for the requests with which a relay topic finds out which copies a target has.
+	ForRelayReads
 	// ForShareState is for requests to share coordinators.
 	ForShareState
 	// ForRemoteMetadata is for the fetches from the topic __remote_log_metadata, which wait for records.

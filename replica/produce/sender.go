@@ -74,16 +74,22 @@ func TransferTime(batch []byte) time.Duration {
 	return time.Duration(len(batch)>>20) * perMiB
 }
 
+// Result is what the leader says about a batch.
+type Result struct {
+	Offset  int64   // of the first record; valid if there is no error
+	Invalid []int32 // the indexes of the records that the leader refuses
+}
+
 // Send makes one attempt to write a batch, and waits for the in-sync replicas.
 //
-// The result invalid has the indexes of the records that the leader refuses. After an error, the batch might have been written
-// nevertheless. The request might even still be in progress, so the caller must not change the batch's bytes then.
-func (s *Sender) Send(ctx context.Context, to protocol.TopicPartition, batch []byte, o Options) (invalid []int32, err error) {
+// After an error, the batch might have been written nevertheless.
+// The request might even still be in progress, so the caller must not change the batch's bytes then.
+func (s *Sender) Send(ctx context.Context, to protocol.TopicPartition, batch []byte, o Options) (Result, error) {
 	switch p, known := s.View.Snapshot().Partition(to); {
 	case !known:
-		return nil, kerr.UnknownTopicOrPartition
+		return Result{}, kerr.UnknownTopicOrPartition
 	case p.Leader == cluster.NoLeader:
-		return nil, kerr.LeaderNotAvailable
+		return Result{}, kerr.LeaderNotAvailable
 	case p.Leader == s.BrokerID:
 		return s.AppendHere(to, batch, o).Wait(ctx)
 	default:
@@ -123,13 +129,14 @@ func (s *Sender) AppendHere(to protocol.TopicPartition, batch []byte, o Options)
 	// The callback runs when the high watermark has passed the batch. If it has already, done is true, and there is no call.
 	stop, done := p.Committer.NotifyAt(result.LastOffset+1, result.LeaderEpoch, func(err error) { replicated <- err })
 	if done {
-		return Appended{}
+		return Appended{offset: result.BaseOffset}
 	}
-	return Appended{replicated: replicated, stop: stop}
+	return Appended{offset: result.BaseOffset, replicated: replicated, stop: stop}
 }
 
 // Appended is the result of AppendHere.
 type Appended struct {
+	offset     int64
 	err        error
 	replicated <-chan error // nil if there is nothing to wait for
 	stop       func() bool  // cancels the callback that sends to replicated
@@ -139,30 +146,31 @@ type Appended struct {
 func (a Appended) Done() bool { return a.replicated == nil }
 
 // Wait waits for the in-sync replicas, and returns what Send returns.
-func (a Appended) Wait(ctx context.Context) (invalid []int32, err error) {
+func (a Appended) Wait(ctx context.Context) (Result, error) {
+	result := Result{Offset: a.offset}
 	if refused, ok := errors.AsType[*record.InvalidRecordError](a.err); ok {
 		for _, r := range refused.RecordErrors {
-			invalid = append(invalid, r.BatchIndex)
+			result.Invalid = append(result.Invalid, r.BatchIndex)
 		}
 	}
 	if a.Done() {
-		return invalid, a.err
+		return result, a.err
 	}
 	select {
-	case err = <-a.replicated:
-		return nil, err
+	case err := <-a.replicated:
+		return result, err
 	case <-ctx.Done():
 		a.stop()
-		return nil, kerr.RequestTimedOut
+		return result, kerr.RequestTimedOut
 	}
 }
 
 // produce sends a batch to another broker, which leads the partition.
 func (s *Sender) produce(
 	ctx context.Context, leader int32, to protocol.TopicPartition, batch []byte, o Options,
-) (invalid []int32, err error) {
+) (result Result, err error) {
 	if s.MaxRequestBytes > 0 && len(batch) > int(s.MaxRequestBytes)-requestOverhead { // the leader would just close the connection
-		return nil, fmt.Errorf("batch of %d bytes, socket.request.max.bytes is %d: %w", len(batch), s.MaxRequestBytes, kerr.MessageTooLarge)
+		return result, fmt.Errorf("batch of %d bytes, socket.request.max.bytes is %d: %w", len(batch), s.MaxRequestBytes, kerr.MessageTooLarge)
 	}
 	req := kmsg.NewPtrProduceRequest()
 	if o.Oversize {
@@ -178,19 +186,20 @@ func (s *Sender) produce(
 	response, err := s.Peers.Send(ctx, peer.Target{Broker: leader, Purpose: purpose}, req)
 	if err != nil {
 		// Do not wrap err. If it had a Kafka error code, callers would conclude that the partition has refused the batch.
-		return nil, fmt.Errorf("broker %d: %v", leader, err)
+		return result, fmt.Errorf("broker %d: %v", leader, err)
 	}
 	topics := response.(*kmsg.ProduceResponse).Topics
 	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
-		return nil, fmt.Errorf("the response of broker %d is not about one partition", leader)
+		return result, fmt.Errorf("the response of broker %d is not about one partition", leader)
 	}
 	p := &topics[0].Partitions[0]
+	result.Offset = p.BaseOffset
 	for _, r := range p.ErrorRecords {
-		invalid = append(invalid, r.RelativeOffset)
+		result.Invalid = append(result.Invalid, r.RelativeOffset)
 	}
 	err = kerr.ErrorForCode(p.ErrorCode)
 	if errors.Is(err, kerr.TopicAuthorizationFailed) { // from a Kafka leader, for example
 		err = fmt.Errorf("give the brokers' user the right WRITE on the topic: %w", err)
 	}
-	return invalid, err
+	return result, err
 }

@@ -15,16 +15,18 @@ import (
 //
 //  1. It moves their payloads to the end of the log.
 //  2. It writes a checkpoint, unless the last one lies after these segments.
-//  3. It waits until those writes are committed.
+//  3. It waits until those writes are committed, and until no target is likely to need the originals again.
 //  4. It asks the caller to advance the log start offset.
 //
 // It also writes checkpoints at other times, so that a new leader has little to replay.
 type cleaner struct {
-	log      Log
-	limits   Limits
-	state    *state.State
-	journal  *journal
-	payloads *payloads
+	log              Log
+	limits           Limits
+	state            *state.State
+	journal          *journal
+	payloads         *payloads
+	keepMS           func() int64 // Config.KeepMS
+	awaitsInspection func(logStart, nowMS int64) bool
 
 	phase                cleanerPhase
 	newStartOffset       int64
@@ -91,11 +93,45 @@ func (c *cleaner) emptyOldSegments(nowMS int64, e *Effects) error {
 }
 
 // requestTrim asks the caller to advance the log start offset, once the moves and the checkpoint are
-// committed.
-func (c *cleaner) requestTrim(committed int64, e *Effects) {
-	if c.phase == awaitingCommit && committed >= c.awaitedHighWatermark {
-		c.phase = trimming
-		e.Trim = c.newStartOffset
+// committed. It spares the originals of recent copies, because their targets may not have synced them.
+func (c *cleaner) requestTrim(offsets Offsets, nowMS int64, e *Effects) {
+	heldFrom, heldUntilMS := c.state.Receipts.HeldFrom(nowMS, c.keepMS())
+	if c.phase != awaitingCommit || offsets.Committed < c.awaitedHighWatermark {
+		return
+	}
+	start := int64(0)
+	for _, zone := range c.state.Usage.Zones()[1:] {
+		if zone.Base > min(c.newStartOffset, heldFrom) {
+			break
+		}
+		start = zone.Base
+	}
+	if start == 0 {
+		e.wakeAt(heldUntilMS)
+		return
+	}
+	if c.awaitsInspection(offsets.Start, nowMS) {
+		return
+	}
+	c.phase = trimming
+	c.newStartOffset = start
+	e.Trim = start
+}
+
+// safeStart returns the offset from which the log is not about to be deleted.
+func (c *cleaner) safeStart() (int64, error) {
+	if c.phase == trimming {
+		return c.newStartOffset, nil
+	}
+	offsets, err := c.log.Offsets()
+	return offsets.Start, err
+}
+
+// reconsider drops the plan, because finished records are needed again.
+func (c *cleaner) reconsider() {
+	if c.phase != trimming {
+		c.phase = idle
+		c.pass = nil
 	}
 }
 

@@ -17,6 +17,11 @@ type Config struct {
 	Settings func() (*relayconfig.Settings, error)
 	// Partitions returns the number of partitions of a topic, or 0 if this broker does not know it.
 	Partitions func(topic string) int32
+	// Leadership returns the present leadership of a target. ok is false if this broker does not know the partition. The caller
+	// must call TargetsChanged if a result may have changed.
+	Leadership func(target protocol.TopicPartition) (l Leadership, ok bool)
+	// KeepMS returns how long an original stays in the log after its copy is written, in case the target loses that.
+	KeepMS func() int64
 	// Pressure reports which memory limits of the broker are exceeded. The broker measures a partition only between Steps. So the
 	// Machine passes growth: the bytes by which its cache of records has grown in the current Step.
 	Pressure func(growth int64) Pressure

@@ -34,6 +34,10 @@ const (
 // controlKey has the form of Kafka's keys of control records: an int16 version (0), and an int16 type (18258, "GR" in ASCII).
 var controlKey = []byte{0, 0, 0x47, 0x52}
 
+// receiptsKey names the header of a step or checkpoint that has the operations of state.Receipts. A broker that does not know
+// receipts ignores it, so they need no version of their own.
+var receiptsKey = []byte("r")
+
 type controlKind byte
 
 const (
@@ -51,6 +55,7 @@ type control struct {
 	kind       controlKind
 	checkpoint int64  // the offset of the last complete checkpoint, where a replay begins
 	operations []byte // the changes, as package state encodes them
+	receipts   []byte // those of state.Receipts
 }
 
 func (c control) appendTo(dst []byte, version byte) []byte {
@@ -101,7 +106,15 @@ func parseControl(b record.Batch) (c control, ok bool, err error) {
 	if n <= 0 {
 		return c, false, fmt.Errorf("offset %d: %w", b.BaseOffset(), state.ErrMalformed)
 	}
-	return control{kind: kind, checkpoint: checkpoint, operations: rest[n:]}, true, nil
+	c = control{kind: kind, checkpoint: checkpoint, operations: rest[n:]}
+	var r record.Record
+	r.Decode(b.Payload()) // controlKindOf has checked it
+	for h := range r.Headers() {
+		if bytes.Equal(h.Key, receiptsKey) {
+			c.receipts = h.Value
+		}
+	}
+	return c, true, nil
 }
 
 // moveOverhead is an upper bound of the bytes that a move adds to a record, including the header of

@@ -26,6 +26,12 @@ type dispatcher struct {
 	payloads *payloads // reads the records of copies
 	router   *router   // chooses targets
 	copier   *copier   // builds batches
+	repairer *repairer // acts on the findings of inspections
+
+	leadership     func(protocol.TopicPartition) (Leadership, bool) // Config.Leadership
+	targetsChanged bool                                             // the leaderships must be compared with those of the lanes
+	loadedMS       int64
+	written        []state.Written // scratch space for a receipt
 
 	producerID int64
 	lanes      map[protocol.TopicPartition]*lane
@@ -55,11 +61,7 @@ func (d *dispatcher) resumePaused(nowMS int64) {
 // activate makes the lanes of new queues runnable, and reports whether there were any.
 func (d *dispatcher) activate() (activated bool) {
 	for _, target := range d.state.Queues.TakeCreated() {
-		l := d.lanes[target]
-		if l == nil {
-			l = &lane{target: target, next: state.Batch{ProducerID: noProducerID}, maxBytes: d.limits.Batch, maxCopies: maxBatchCopies}
-			d.lanes[target] = l
-		}
+		l := d.laneOf(target)
 		if !l.active {
 			l.active = true
 			activated = true
@@ -67,6 +69,16 @@ func (d *dispatcher) activate() (activated bool) {
 		}
 	}
 	return activated
+}
+
+// laneOf returns the lane of a target. A new one is not active.
+func (d *dispatcher) laneOf(target protocol.TopicPartition) *lane {
+	l := d.lanes[target]
+	if l == nil {
+		l = &lane{target: target, next: state.Batch{ProducerID: noProducerID}, maxBytes: d.limits.Batch, maxCopies: maxBatchCopies}
+		d.lanes[target] = l
+	}
+	return l
 }
 
 func (d *dispatcher) pause(l *lane, err error, nowMS int64) {

@@ -28,6 +28,7 @@ const (
 func (d *dispatcher) openBatches(nowMS int64, e *Effects) error {
 	d.resumePaused(nowMS)
 	d.activate() // makes the lanes of new queues runnable
+	d.startInspections(nowMS)
 	toBuild, err := d.prepareRunnable(nowMS, e)
 	if err != nil {
 		return err
@@ -95,6 +96,9 @@ func (d *dispatcher) counterFor(l *lane) *int {
 // target exists, or gets a batch of at most maxBytes. It returns the lane's queue if a batch is to
 // be built, and otherwise nil.
 func (d *dispatcher) prepare(l *lane, maxBytes int, nowMS int64, e *Effects) (*state.Queue, error) {
+	if maySend, err := d.inspectFirst(l, nowMS, e); err != nil || !maySend {
+		return nil, err
+	}
 	q := d.state.Queues.Get(l.target)
 	if q != nil && q.Open.Count == 0 {
 		// No batch is open, so copies can move to other queues: for example the first l.rejectedCount, which the target has not taken.
@@ -132,7 +136,7 @@ func (d *dispatcher) prepare(l *lane, maxBytes int, nowMS int64, e *Effects) (*s
 		d.addToCommitting(l, q, nowMS)
 		return q, nil
 	default:
-		if opened := d.openNewBatch(l, q, maxBytes, e); opened {
+		if opened := d.openNewBatch(l, q, maxBytes, nowMS, e); opened {
 			d.addToCommitting(l, q, nowMS)
 			return q, nil
 		}
@@ -145,7 +149,7 @@ var errNoCheckTopic = errors.New("half messages wait for their checks, but " + r
 
 // openNewBatch opens a batch of at most maxBytes. If the dispatcher has no producer id yet, openNewBatch asks the caller for one
 // instead, and returns false. It does the same if the lane has reached the last producer epoch; each batch that is given up costs one.
-func (d *dispatcher) openNewBatch(l *lane, q *state.Queue, maxBytes int, e *Effects) bool {
+func (d *dispatcher) openNewBatch(l *lane, q *state.Queue, maxBytes int, nowMS int64, e *Effects) bool {
 	count := l.batchSize(q.Copies, maxBytes, d.copier.overhead())
 	b, hasEpoch := l.takeSequence(d.producerID, count) // harmless without an id: the sequence starts over with each new id
 	if !hasEpoch {
@@ -157,6 +161,8 @@ func (d *dispatcher) openNewBatch(l *lane, q *state.Queue, maxBytes int, e *Effe
 		return false
 	}
 	d.state.Queues.SetOpenBatch(q, b)
+	chain := d.state.Receipts.Ensure(l.target, l.inspection.leadership.TopicID)
+	d.state.Receipts.NoteOpening(chain, nowMS)
 	l.awaitedHighWatermark = openingNotSaved
 	return true
 }

@@ -70,6 +70,9 @@ func (d *dispatcher) sent(r Result, nowMS int64) error {
 	bytes := l.batchBytes
 	l.uncountBatch()
 	if r.Outcome == Written {
+		if r.Offset >= 0 {
+			d.addReceipt(l, q, r.Offset, nowMS)
+		}
 		d.finishBatch(l, q, nowMS)
 		d.runnable = append(d.runnable, l)
 		return d.journal.saveIfFull(nowMS)
@@ -87,6 +90,7 @@ func (d *dispatcher) handleFailure(l *lane, q *state.Queue, r Result, batchBytes
 		l.blameTarget()
 		d.pause(l, l.err, nowMS)
 	case OutOfOrder:
+		l.inspection.isCurrent = false // the target may have lost the batches before this one
 		l.blameTarget()
 		d.giveUpBatch(l, q)
 		d.pause(l, l.err, nowMS)

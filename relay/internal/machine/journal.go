@@ -34,7 +34,7 @@ type journal struct {
 	bytesSinceCheckpoint int64 // the bytes of the log that the read position has passed since that checkpoint
 	unsavedSinceMS       int64 // when the state first had unsaved changes; 0 if it has none
 
-	// ownUnread has the journal's control batches that the read position has not passed yet. The leader need not
+	// ownUnread has the journal's control batches, and the gaps, that the read position has not passed yet. The leader need not
 	// read what it has written itself; see skipOwn.
 	ownUnread      []span
 	ownRecordCount int64 // the number of records in ownUnread, which Machine.Counts must not report as unread
@@ -54,8 +54,24 @@ type span struct {
 // save appends the unsaved changes as a step.
 func (j *journal) save(nowMS int64) error {
 	j.unsavedSinceMS = 0
-	_, err := j.appendControl(kindStep, j.state.TakeOperations(), nowMS)
+	step := control{kind: kindStep, operations: j.state.TakeOperations(), receipts: j.state.Receipts.TakeOperations()}
+	offset, err := j.appendControl(step, nowMS)
+	j.state.Receipts.SavedAt(offset)
 	return err
+}
+
+// saveAtOnce saves a change of any size, so that a new leader replays all of it or nothing. It must include no new receipt.
+func (j *journal) saveAtOnce(nowMS int64) error {
+	const stepsInOne = 16
+	if j.state.Unsaved() <= min(stepsInOne*j.limits.ChangeBytes, j.log.MaxBatchBytes()/2) {
+		return j.save(nowMS)
+	}
+	// A checkpoint counts only when it is complete. No step may come before that, so the operations are dropped.
+	j.state.Queues.ForgetNames()
+	j.state.TakeOperations()
+	j.state.Receipts.TakeOperations()
+	j.writing.active = false // a checkpoint that is under way would lack the change
+	return j.writeCheckpoint(nowMS)
 }
 
 // saveIfFull saves when the changes fill a step.
@@ -91,13 +107,18 @@ func (j *journal) saveAfterDelay(nowMS int64, e *Effects) error {
 }
 
 // appendControl appends a step or a part of a checkpoint, and returns its offset.
-func (j *journal) appendControl(kind controlKind, operations []byte, nowMS int64) (int64, error) {
+func (j *journal) appendControl(c control, nowMS int64) (int64, error) {
 	version := byte(controlVersion)
 	if j.state.Window.WasUsed() { // only a partition that has used deduplication needs the newer format
 		version = dedupVersion
 	}
-	c := control{kind: kind, checkpoint: j.checkpointOffset, operations: operations}
-	j.addRecord(c.appendTo(j.value[:0], version), nowMS)
+	c.checkpoint = j.checkpointOffset
+	value := c.appendTo(j.value[:0], version)
+	if len(c.receipts) > 0 {
+		j.addRecord(value, nowMS, record.Header{Key: receiptsKey, Value: c.receipts})
+	} else {
+		j.addRecord(value, nowMS)
+	}
 	batch, err := j.endBatch(newBuffer(j.builder.Size()))
 	if err != nil {
 		return 0, err
@@ -109,12 +130,12 @@ func (j *journal) appendControl(kind controlKind, operations []byte, nowMS int64
 
 // addRecord adds a control record to the next batch. The builder copies value, so its buffer can be used again: the
 // callers encode into j.value[:0], and addRecord stores the result, which may have grown, back in j.value.
-func (j *journal) addRecord(value []byte, nowMS int64) {
+func (j *journal) addRecord(value []byte, nowMS int64, headers ...record.Header) {
 	j.value = value
 	if j.builder == nil {
 		j.builder = record.NewBuilder().SetControl()
 	}
-	j.builder.Append(nowMS, controlKey, value)
+	j.builder.Append(nowMS, controlKey, value, headers...)
 }
 
 // endBatch appends the batch of the added records to dst.

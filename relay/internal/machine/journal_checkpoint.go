@@ -73,13 +73,18 @@ func (j *journal) beginCheckpoint(nowMS int64) error {
 	w.endIDNumber = j.state.Window.End()
 	kind := kindCheckpointBegin
 	for part := range j.state.CheckpointHead(j.limits.ChangeBytes) {
-		offset, err := j.appendControl(kind, part, nowMS)
+		offset, err := j.appendControl(control{kind: kind, operations: part}, nowMS)
 		if err != nil {
 			return err
 		}
 		if kind == kindCheckpointBegin {
 			w.begin = offset
 			kind = kindCheckpointPart
+		}
+	}
+	for part := range j.state.Receipts.Checkpoint(j.limits.ChangeBytes) {
+		if _, err := j.appendControl(control{kind: kindCheckpointPart, receipts: part}, nowMS); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -89,7 +94,7 @@ func (j *journal) checkpointNextIDs(nowMS int64) error {
 	w := &j.writing
 	part, next := j.state.Window.Checkpoint(w.nextIDNumber, w.endIDNumber, j.limits.ChangeBytes)
 	w.nextIDNumber = next
-	_, err := j.appendControl(kindCheckpointPart, part, nowMS)
+	_, err := j.appendControl(control{kind: kindCheckpointPart, operations: part}, nowMS)
 	return err
 }
 
@@ -99,7 +104,7 @@ func (j *journal) checkpointNextRecords(nowMS int64) error {
 	part, next, done := j.state.CheckpointRecords(nil, w.nextRecord, j.limits.ChangeBytes)
 	w.nextRecord = next
 	if len(part) > 0 {
-		if _, err := j.appendControl(kindCheckpointPart, part, nowMS); err != nil {
+		if _, err := j.appendControl(control{kind: kindCheckpointPart, operations: part}, nowMS); err != nil {
 			return err
 		}
 	}

@@ -21,10 +21,12 @@ const (
 // lane is the state of this leader's attempts to send the queued copies of one target partition.
 // The queue is stored in the log, but the lane is not.
 //
-// An active lane is in exactly one of the dispatcher's lists (runnable, committing, paused), or waits for the result of a Send.
+// An active lane is in exactly one of the dispatcher's lists (runnable, committing, paused), or waits for the result of an effect.
 type lane struct {
 	target protocol.TopicPartition
 	active bool // false once the dispatcher has found the queue empty
+
+	inspection inspectionState
 
 	next state.Batch // the producer id, epoch and sequence number of the next new batch
 

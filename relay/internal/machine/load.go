@@ -1,8 +1,11 @@
 package machine
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -25,6 +28,8 @@ type loaded struct {
 	end                  int64 // the log end offset
 	bytesSinceCheckpoint int64
 	segments             []Segment // all but the active one
+	gaps                 []span    // the gaps in the replayed part of the log
+	lastStep, lastStepMS int64     // the offset after the last batch of the state that was replayed, and its time
 
 	// These say what is missing because somebody has deleted the beginning of the log.
 	checkpointDeleted bool // the state is gone, and begins empty
@@ -46,15 +51,19 @@ func load(ctx context.Context, log Log, nowMS int64) (*loaded, error) {
 	l := &loaded{state: state.New(offsets.Start), checkpoint: offsets.Start, end: offsets.End}
 	switch {
 	case !found: // the log has no state yet
+		l.gaps = scan.gaps
 	case checkpoint < offsets.Start:
 		l.checkpointDeleted = true
 		l.checkpoint = checkpoint
 	default:
 		l.checkpoint = checkpoint
+		scan.gaps = nil
 		if err := l.replay(ctx, &scan); err != nil {
 			return nil, err
 		}
+		l.gaps = scan.gaps
 	}
+	slices.SortFunc(l.gaps, func(a, b span) int { return cmp.Compare(a.base, b.base) })
 	l.segments = log.Sealed()
 	l.startZones(nowMS)
 	// Build the indexes that the replay has left out. The Window has the ids for deduplication.
@@ -65,7 +74,48 @@ func load(ctx context.Context, log Log, nowMS int64) (*loaded, error) {
 	if !l.checkpointDeleted && offsets.Start > 0 { // the state is intact, but some payloads may be gone with the beginning of the log
 		l.dropDeleted(offsets.Start)
 	}
-	return l, nil
+	err = l.doubtLostSteps(ctx, &scan)
+	return l, err
+}
+
+// doubtLostSteps begins a doubt if a gap follows the last step, and the lost steps can have sent copies of the remaining records.
+func (l *loaded) doubtLostSteps(ctx context.Context, scan *scanner) error {
+	if len(l.gaps) == 0 || l.gaps[len(l.gaps)-1].end <= l.lastStep {
+		return nil
+	}
+	s := l.state
+	doubt := state.Doubt{GapEnd: l.gaps[len(l.gaps)-1].end, SinceMS: s.Receipts.Doubt.SinceMS}
+	if s.Receipts.Doubt.Exists() { // the search after an earlier gap was not complete
+		s.Receipts.SetDoubt(doubt)
+		return nil
+	}
+	// The partition may have been idle for long, so find the earliest time at which it had work.
+	earliestMS := int64(math.MaxInt64)
+	if _, next, ok := s.Records.Next(); ok {
+		earliestMS = next.Due
+	}
+	if undecided, _ := s.Records.Undecided(); undecided > 0 || s.Queues.CopyCount() > 0 {
+		earliestMS = l.lastStepMS
+	}
+	err := scan.each(ctx, s.Position, doubt.GapEnd, func(b record.Batch) error {
+		switch {
+		case b.Magic() != 2:
+			earliestMS = l.lastStepMS
+		case b.IsGap() || b.IsControl():
+			return nil
+		default:
+			earliestMS = min(earliestMS, b.MaxTimestamp())
+		}
+		return errEnough
+	})
+	if err != nil && !errors.Is(err, errEnough) {
+		return err
+	}
+	if earliestMS < math.MaxInt64 {
+		doubt.SinceMS = max(earliestMS, l.lastStepMS)
+		s.Receipts.SetDoubt(doubt)
+	}
+	return nil
 }
 
 // startZones makes the state count the payloads of each sealed segment separately, in a "zone". The cleaner must move these
@@ -102,6 +152,11 @@ func (l *loaded) replay(ctx context.Context, scan *scanner) error {
 		if err := l.state.Replay(c.operations); err != nil {
 			return fmt.Errorf("offset %d: %w", b.BaseOffset(), err)
 		}
+		if err := l.state.Receipts.Replay(c.receipts, b.BaseOffset(), b.MaxTimestamp()); err != nil {
+			return fmt.Errorf("offset %d: %w", b.BaseOffset(), err)
+		}
+		l.lastStep = b.NextOffset()
+		l.lastStepMS = b.MaxTimestamp()
 		return nil
 	})
 }

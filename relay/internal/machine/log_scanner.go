@@ -12,8 +12,9 @@ import (
 
 // scanner reads ranges of the log with one buffer.
 type scanner struct {
-	log Log
-	buf []byte
+	log  Log
+	buf  []byte
+	gaps []span // those that each has come across
 }
 
 // loadChunkBytes is about how much of the log is read at a time.
@@ -33,6 +34,9 @@ func (s *scanner) each(ctx context.Context, from, end int64, use func(record.Bat
 		}
 		err = eachBatch(s.buf, from, func(b record.Batch) error {
 			from = record.EntryEnd(b)
+			if isGap(b) {
+				s.gaps = append(s.gaps, span{base: b.BaseOffset(), end: from, bytes: len(b)})
+			}
 			return use(b)
 		})
 		if err != nil {
@@ -41,6 +45,8 @@ func (s *scanner) each(ctx context.Context, from, end int64, use func(record.Bat
 	}
 	return nil
 }
+
+func isGap(b record.Batch) bool { return b.Magic() == 2 && b.IsGap() }
 
 // lastCheckpoint returns the offset of the last complete checkpoint. Every control batch with state names that offset, so
 // lastCheckpoint looks for the last such batch. It searches backwards, and doubles the range each time.

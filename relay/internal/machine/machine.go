@@ -56,8 +56,14 @@ func Load(ctx context.Context, cfg Config, nowMS int64) (*Machine, error) {
 		endOffset:            l.end,
 		bytesSinceCheckpoint: l.bytesSinceCheckpoint,
 	}
+	for _, gap := range l.gaps {
+		if gap.base >= s.Position { // it must not count as unread records
+			m.journal.ownUnread = append(m.journal.ownUnread, gap)
+			m.journal.ownRecordCount += gap.end - gap.base
+		}
+	}
 	m.payloads = &payloads{log: cfg.Log, reserve: cfg.Reserve}
-	m.router = &router{queues: &s.Queues, partitions: cfg.Partitions, spread: map[string]uint32{}}
+	m.router = &router{queues: &s.Queues, partitions: cfg.Partitions}
 	m.router.setSettings(settings)
 	m.dedup = &dedup{state: s, journal: m.journal, router: m.router}
 	m.intake = &intake{
@@ -70,15 +76,18 @@ func Load(ctx context.Context, cfg Config, nowMS int64) (*Machine, error) {
 		dedup:    m.dedup,
 	}
 	m.dispatcher = &dispatcher{
-		limits:     cfg.Limits,
-		state:      s,
-		journal:    m.journal,
-		payloads:   m.payloads,
-		router:     m.router,
-		copier:     newCopier(cfg.Partition, &s.Queues, m.payloads),
-		producerID: noProducerID,
-		lanes:      map[protocol.TopicPartition]*lane{},
-		failing:    map[*lane]bool{},
+		limits:         cfg.Limits,
+		state:          s,
+		journal:        m.journal,
+		payloads:       m.payloads,
+		router:         m.router,
+		copier:         newCopier(cfg.Partition, &s.Queues, m.payloads),
+		leadership:     cfg.Leadership,
+		loadedMS:       nowMS,
+		targetsChanged: true,
+		producerID:     noProducerID,
+		lanes:          map[protocol.TopicPartition]*lane{},
+		failing:        map[*lane]bool{},
 	}
 	m.timers = &timers{
 		limits:      cfg.Limits,
@@ -91,7 +100,25 @@ func Load(ctx context.Context, cfg Config, nowMS int64) (*Machine, error) {
 		wouldRefuse: m.dispatcher.wouldRefuse,
 		backlog:     m.dispatcher.backlog,
 	}
-	m.cleaner = &cleaner{log: cfg.Log, limits: cfg.Limits, state: s, journal: m.journal, payloads: m.payloads, segments: l.segments}
+	m.cleaner = &cleaner{
+		log:              cfg.Log,
+		limits:           cfg.Limits,
+		state:            s,
+		journal:          m.journal,
+		payloads:         m.payloads,
+		segments:         l.segments,
+		keepMS:           cfg.KeepMS,
+		awaitsInspection: m.dispatcher.awaitsInspection,
+	}
+	m.dispatcher.repairer = &repairer{
+		limits:       cfg.Limits,
+		state:        s,
+		journal:      m.journal,
+		cleaner:      m.cleaner,
+		timers:       m.timers,
+		history:      &history{scan: scanner{log: cfg.Log}},
+		failedBefore: map[copyID]bool{},
+	}
 	if m.Lost != 0 { // store the state without what was lost
 		err = m.journal.writeCheckpoint(nowMS)
 	}
@@ -107,8 +134,19 @@ func (m *Machine) SetProducerID(id int64) { m.dispatcher.producerID = id }
 // Sent reports the result of a Send.
 func (m *Machine) Sent(r Result, nowMS int64) error { return m.dispatcher.sent(r, nowMS) }
 
-// RetryNow ends the pauses of the targets that have failed, because they may have new leaders.
-func (m *Machine) RetryNow() {
+// Inspected reports the result of an Inspection.
+func (m *Machine) Inspected(f *Finding, nowMS int64) { m.dispatcher.inspected(f, nowMS) }
+
+// LossRecorded reports that one of Effects.Losses is stored.
+func (m *Machine) LossRecorded(loss Loss) {
+	l := m.dispatcher.lanes[loss.Target]
+	l.inspection.recordedLoss = loss
+	m.dispatcher.runnable = append(m.dispatcher.runnable, l)
+}
+
+// TargetsChanged says that targets may have new leaders. Those that have failed are tried again at once.
+func (m *Machine) TargetsChanged() {
+	m.dispatcher.targetsChanged = true
 	for _, l := range m.dispatcher.paused {
 		l.retryAtMS = 0
 	}

@@ -315,7 +315,7 @@ func TestBlockedTargetHoldsUpNoOther(t *testing.T) {
 	}
 }
 
-func TestRetryNow(t *testing.T) {
+func TestTargetsChanged(t *testing.T) {
 	w := newWorld(t)
 	w.topics["out"].down = true
 	w.produce(plain("", "a"))
@@ -323,7 +323,7 @@ func TestRetryNow(t *testing.T) {
 	w.topics["out"].down = false
 	w.settle()
 	w.want("out")
-	w.machine.RetryNow()
+	w.machine.TargetsChanged()
 	w.settle()
 	w.want("out", "a")
 }
@@ -405,13 +405,12 @@ func TestBatchWaitsForItsStep(t *testing.T) {
 	}
 }
 
-func TestTargetThatLostRecords(t *testing.T) {
+func TestTargetThatExpectsAnotherSequence(t *testing.T) {
 	w := newWorld(t)
 	w.produce(plain("", "a"))
 	w.settle()
-	for _, p := range w.topics["out"].producers {
-		p.last = [][2]int32{{50, 50}}
-	}
+	b := w.topics["out"].log(0).batches[0]
+	b.ReplaceProducer(b.ProducerID(), b.ProducerEpoch(), 50)
 	w.produce(plain("", "b"))
 	w.pass(100)
 	w.want("out", "a", "b")

@@ -1,6 +1,8 @@
 package machine
 
 import (
+	"math/bits"
+
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
@@ -22,7 +24,6 @@ type router struct {
 	settings   *relayconfig.Settings
 	subject    *relayconfig.Subject // the current record, against which the routes' conditions are matched
 	routeBytes int                  // the total length of the routes' targets and conditions; the method cost uses it
-	spread     map[string]uint32    // counts the copies without a key, by topic, for the round-robin
 	lookups    []lookup             // one for each route
 }
 
@@ -140,7 +141,8 @@ func (r *router) usablePartitionCount(topic string) int32 {
 }
 
 // choose returns the partition for a record. With a key, it is the one that Java's producer would
-// choose; without a key, it goes round-robin. If partitions is 0, the result is state.Unassigned.
+// choose. Without a key it follows from the offset, so that a leader finds the copies of lost steps.
+// If partitions is 0, the result is state.Unassigned.
 func (r *router) choose(topic string, partitions int32, m *message) protocol.TopicPartition {
 	target := protocol.TopicPartition{Topic: topic, Partition: state.Unassigned}
 	switch n := uint32(partitions); {
@@ -150,8 +152,9 @@ func (r *router) choose(topic string, partitions int32, m *message) protocol.Top
 	case m.Key != nil:
 		target.Partition = protocol.PartitionForKey(m.Key, int32(n))
 	default:
-		r.spread[topic]++
-		target.Partition = int32(r.spread[topic] % n)
+		const goldenRatio = 0x9e3779b97f4a7c15 // its multiples are spread evenly, also if the offsets have a regular distance
+		partition, _ := bits.Mul64(uint64(m.sourceOffset)*goldenRatio, uint64(n))
+		target.Partition = int32(partition)
 	}
 	return target
 }

@@ -57,6 +57,7 @@ func (s *Send) Recipients() []Recipient {
 type Result struct {
 	Target  protocol.TopicPartition
 	Outcome Outcome
+	Offset  int64 // of the first copy, if the outcome is Written; −1 if the target has not named it
 	Err     error // the reason, unless the outcome is Written
 	// Invalid has the indexes of the refused records in ascending order. It is empty if the target has not named them.
 	Invalid []int32

@@ -10,7 +10,10 @@ package machine
 
 // Effects is what the caller of Step must do.
 type Effects struct {
-	Sends []Send // batches of copies to write to their targets; report each result to Sent
+	Sends       []Send       // batches of copies to write to their targets; report each result to Sent
+	Inspections []Inspection // report each result to Inspected
+	Losses      []Loss       // record each, and call LossRecorded
+	Repairs     []Repair     // for the broker's log
 	// NeedProducerID asks for a call of SetProducerID. It stays true until then.
 	NeedProducerID bool
 	// Trim, if it is above 0, is the new log start offset. Sync the log, move its start, and call Trimmed.
@@ -62,7 +65,7 @@ func (m *Machine) Step(nowMS int64) (Effects, error) {
 		return e, err
 	}
 	m.dispatcher.release(offsets.Committed, nowMS, &e) // adds to e.Sends
-	m.cleaner.requestTrim(offsets.Committed, &e)       // may set e.Trim
+	m.cleaner.requestTrim(offsets, nowMS, &e)          // may set e.Trim
 	m.freeMemory(cachedBefore, nowMS, &e)
 	return e, nil
 }
@@ -83,7 +86,8 @@ func (m *Machine) refreshSettings() error {
 func (m *Machine) queueReadyRecords(offsets Offsets, nowMS int64, e *Effects) error {
 	const noCacheGrowth = 0               // this Step has read nothing yet
 	exceeded := m.pressure(noCacheGrowth) // which memory limits of the broker are exceeded
-	if exceeded.Pending && m.state.Queues.CopyCount() >= manyCopies {
+	// After a gap no copy leaves before all records are read, so that pause would never end.
+	if exceeded.Pending && m.state.Queues.CopyCount() >= manyCopies && !m.dispatcher.isCatchingUp(nowMS) {
 		e.wakeAt(nowMS + clockCheckIntervalMS) // see then whether the pressure has ended
 		return nil
 	}

@@ -137,15 +137,20 @@ func (t *timers) act(slot state.Slot, r state.Record, nowMS int64) error {
 		r.Checks++
 		records.Update(slot, r)
 		t.router.check(&m, r.Checks)
-	case t.wouldRefuse(settings.FailedTopic, r.Size):
-		// The half message should expire, but the topic for failed records cannot take it now. It stays
-		// undecided, so a decision still counts.
+	case t.wouldRefuse(settings.FailedTopic, r.Size) || t.state.Receipts.Doubt.Exists():
+		// The half message should expire, but the topic for failed records cannot take it now, or a target may still prove
+		// a lost commit. It stays undecided, so a decision still counts.
 		r.Due = nowMS + settings.Backoff(r.Checks)
 		records.Update(slot, r)
-	default: // the half message expires
-		records.Remove(slot)
-		t.state.History.Remember(r.ID, state.WasExpired) // so that a late decision is recognised
-		t.router.fail(&m, state.Expired, noTargetAtFault)
+	default:
+		t.expire(slot, r, &m)
 	}
 	return nil
+}
+
+// expire sends a half message to the failed topic.
+func (t *timers) expire(slot state.Slot, r state.Record, m *message) {
+	t.state.Records.Remove(slot)
+	t.state.History.Remember(r.ID, state.WasExpired) // so that a late decision is recognised
+	t.router.fail(m, state.Expired, noTargetAtFault)
 }

@@ -85,6 +85,7 @@ func (w *walk) act() {
 			}
 		}),
 		randomwalk.Step(20, "deliver", w.deliver),
+		randomwalk.Step(20, "inspect", func() { w.inspect(w.Rand.IntN(len(w.inspections))) }).If(len(w.inspections) > 0),
 		randomwalk.Step(3, "deliver late", func() { w.topics.send(w.late[w.Rand.IntN(len(w.late))], w.now) }).If(len(w.late) > 0),
 		randomwalk.Step(8, "wait", func() { w.now += w.Rand.Int64N(400) }),
 		randomwalk.Step(2, "disturb a target", func() {
@@ -193,6 +194,10 @@ func describe(s *state.State) string {
 	for q := range s.Queues.All() {
 		lines = append(lines, fmt.Sprint(q.Target, q.Copies, q.Open))
 	}
+	for c := range s.Receipts.All() {
+		lines = append(lines, fmt.Sprint(*c))
+	}
+	lines = append(lines, fmt.Sprint(s.Receipts.Doubt))
 	slices.Sort(lines)
 	return strings.Join(lines, "\n")
 }

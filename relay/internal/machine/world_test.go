@@ -17,17 +17,22 @@ const beginMS = 1_700_000_000_000
 // world is a relay partition with its leader, its targets and a clock.
 type world struct {
 	testing.TB
-	now      int64
-	log      *memLog
-	topics   topics
-	values   map[string]string
-	settings *relayconfig.Settings // the parsed values
-	limits   Limits
-	pressure Pressure
-	machine  *Machine
-	sends    []Send // under way
-	wakeMS   int64
-	producer int64
+	now         int64
+	log         *memLog
+	topics      topics
+	values      map[string]string
+	settings    *relayconfig.Settings // the parsed values
+	limits      Limits
+	pressure    Pressure
+	machine     *Machine
+	sends       []Send // under way
+	wakeMS      int64
+	producer    int64
+	keepMS      int64
+	inspections []Inspection // under way
+	losses      []Loss
+	resent      int
+	view        string // of the targets, as the leader last saw it
 }
 
 // newWorld has the topics out, checks and failed, and a route for all records to out. settings are
@@ -68,7 +73,9 @@ func (w *world) config() Config {
 		Partition: protocol.TopicPartition{Topic: "in", Partition: 7}, Log: w.log,
 		Settings:   func() (*relayconfig.Settings, error) { return w.settings, nil },
 		Partitions: func(topic string) int32 { return w.topics.partitions(topic) }, Limits: w.limits,
-		Pressure: func(int64) Pressure { return w.pressure }, Reserve: func(int) error { return nil },
+		Leadership: func(tp protocol.TopicPartition) (Leadership, bool) { return w.topics.leadership(tp) },
+		KeepMS:     func() int64 { return w.keepMS },
+		Pressure:   func(int64) Pressure { return w.pressure }, Reserve: func(int) error { return nil },
 	}
 }
 
@@ -77,7 +84,7 @@ func (w *world) load() {
 	w.Helper()
 	m, err := Load(w.Context(), w.config(), w.now)
 	w.must(err)
-	w.machine, w.sends = m, nil
+	w.machine, w.sends, w.inspections = m, nil, nil
 }
 
 // msg is a record: its key ("" for none), its value, and headers as NAME=VALUE.
@@ -134,8 +141,16 @@ func (w *world) produce(messages ...msg) {
 
 func (w *world) step() {
 	w.Helper()
+	if view := w.topics.view(); view != w.view {
+		w.view = view
+		w.machine.TargetsChanged()
+	}
 	e, err := w.machine.Step(w.now)
 	w.must(err)
+	w.inspections = append(w.inspections, e.Inspections...)
+	for _, repair := range e.Repairs {
+		w.resent += repair.Resent
+	}
 	for _, s := range e.Sends {
 		also := s.Also
 		s.Also = nil
@@ -145,6 +160,11 @@ func (w *world) step() {
 		}
 	}
 	w.wakeMS = e.WakeMS
+	for _, loss := range e.Losses {
+		w.losses = append(w.losses, loss)
+		w.machine.LossRecorded(loss)
+		w.wakeMS = w.now
+	}
 	if e.NeedProducerID {
 		w.producer++
 		w.machine.SetProducerID(w.producer)
@@ -160,14 +180,24 @@ func (w *world) step() {
 	}
 }
 
+// inspect completes an inspection.
+func (w *world) inspect(i int) {
+	in := w.inspections[i]
+	w.inspections = slices.Delete(w.inspections, i, i+1)
+	w.machine.Inspected(w.topics.inspect(in), w.now)
+}
+
 // settle commits, steps and delivers until the leader waits for the clock.
 func (w *world) settle() {
 	w.Helper()
 	for range 1_000_000 {
 		w.log.committed = w.log.end
 		w.step()
-		if len(w.sends) == 0 && w.log.committed == w.log.end && (w.wakeMS == 0 || w.wakeMS > w.now) {
+		if len(w.sends)+len(w.inspections) == 0 && w.log.committed == w.log.end && (w.wakeMS == 0 || w.wakeMS > w.now) {
 			return
+		}
+		for len(w.inspections) > 0 {
+			w.inspect(0)
 		}
 		sends := w.sends
 		w.sends = nil

@@ -16,9 +16,9 @@ import "iter"
 
 // CheckpointBytes estimates the size of a checkpoint.
 func (s *State) CheckpointBytes() int64 {
-	const recordBytes, copyBytes, decisionBytes, idBytes = 36, 12, 14, 36 // typical sizes in a checkpoint
+	const recordBytes, copyBytes, decisionBytes, idBytes, chainBytes = 36, 12, 14, 36, 64 // typical sizes in a checkpoint
 	return recordBytes*int64(s.Records.Len()) + copyBytes*int64(s.Queues.CopyCount()) +
-		decisionBytes*int64(len(s.History.ring)) + idBytes*int64(s.Window.Len())
+		decisionBytes*int64(len(s.History.ring)) + idBytes*int64(s.Window.Len()) + chainBytes*int64(len(s.Receipts.byTarget))
 }
 
 // CheckpointHead yields the operations for everything but the records and the deduplication ids, in

@@ -1,5 +1,7 @@
 package state
 
+import "slices"
+
 // The leader of a relay partition forwards the partition's records to other topics. A copy is a record that has yet to be written to
 // one target partition.
 
@@ -49,6 +51,14 @@ var errorNames = [Kinds]string{
 
 // ErrorName returns the value of the header relay.error, or "" for a copy that has not failed.
 func (k Kind) ErrorName() string { return errorNames[k] }
+
+// KindOfError reverses ErrorName. It returns Kinds for an unknown name.
+func KindOfError(name string) Kind {
+	if i := slices.Index(errorNames[:], name); i > 0 {
+		return Kind(i)
+	}
+	return Kinds
+}
 
 // NewCopy returns a copy. The meaning of number depends on the kind. For a check, it counts the half message's checks. For a
 // copy to the failed topic, it is the Queues.NameNumber of the target that is at fault. Otherwise it is 0.

@@ -5,7 +5,8 @@
 //   - the records that wait: "timers" wait for their due time, and "half messages" for their producer to commit or abort them;
 //   - the latest such decisions of producers;
 //   - the ids of recent records, for deduplication;
-//   - for each target partition, a queue of the copies that are still to be written.
+//   - for each target partition, a queue of the copies that are still to be written, and a link to the receipts of the
+//     written ones.
 //
 // The state does not hold the records' bytes, called payloads. It refers to them by their offsets in the partition's log,
 // called locations.

@@ -95,8 +95,7 @@ func (s *State) replayOne(kind byte, d *decoder) {
 		outcome := Outcome(d.number(1, math.MaxUint8))
 		s.History.add(decision{outcome: outcome, id: d.id()})
 	case opAddTopic:
-		length := int(d.number(0, protocol.MaxTopicNameLength))
-		qs.addName(string(d.bytes(length)))
+		qs.addName(d.topicName())
 	case opForgetTopics:
 		d.bad = len(qs.byTarget) > 0 // a remaining queue would still need its name
 		qs.names = nil

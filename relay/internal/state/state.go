@@ -21,11 +21,12 @@ type State struct {
 	// Position is the offset of the next record to read. It never decreases.
 	Position int64
 
-	Records Records // the half messages and timers that wait
-	History History // the latest decisions about such records
-	Queues  Queues  // the copies that wait to be written to their targets
-	Usage   Usage   // which parts of the log are still needed
-	Window  Window  // the ids for deduplication
+	Records  Records  // the half messages and timers that wait
+	History  History  // the latest decisions about such records
+	Queues   Queues   // the copies that wait to be written to their targets
+	Usage    Usage    // which parts of the log are still needed
+	Window   Window   // the ids for deduplication
+	Receipts Receipts // where the written copies are
 
 	ops encoder // the operations that are not saved yet; the parts above add to it through pointers
 }
@@ -47,6 +48,7 @@ func New(start int64) *State {
 		numbers:  map[string]int{},
 	}
 	s.Window.ops = &s.ops
+	s.Receipts = Receipts{byTarget: map[protocol.TopicPartition]*Chain{}, byNumber: map[int64]*Chain{}}
 	return s
 }
 
@@ -66,8 +68,8 @@ func (s *State) Memory() int64 {
 	return RecordBytes*int64(s.Pending()) + CopyBytes*int64(s.Queues.CopyCount()) + DedupBytes*int64(s.Window.Len())
 }
 
-// Unsaved returns the size of the operations that TakeOperations would return.
-func (s *State) Unsaved() int { return len(s.ops.buf) }
+// Unsaved returns the size of the operations that TakeOperations and Receipts.TakeOperations would return.
+func (s *State) Unsaved() int { return len(s.ops.buf) + len(s.Receipts.ops.buf) }
 
 // SavePosition makes sure that Position is saved soon. Changing Position adds no operation, and so causes no save. But every save
 // includes Position. SavePosition therefore adds an operation only if no other one waits to be saved.

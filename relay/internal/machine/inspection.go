@@ -1,0 +1,116 @@
+package machine
+
+import (
+	"bytes"
+	"strconv"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/relay/header"
+	"github.com/gracchus-mq/gracchus/relay/internal/state"
+)
+
+// Leadership identifies a time in which a target partition can lose no acknowledged copy.
+type Leadership struct {
+	TopicID protocol.TopicID
+	Epoch   int32
+}
+
+// Inspection asks the caller which copies a target has. The caller reports a Finding. There is no Send for that target meanwhile.
+//
+// If End is above 0, the caller asks the target where Epoch ends. If that is below End, it reads the target from there on.
+// If SinceMS is above 0, it reads at least the records since that time.
+type Inspection struct {
+	Target protocol.TopicPartition
+	// Leadership is the one that must answer. If IsKnown is false, the caller only finds out whether the target exists.
+	Leadership Leadership
+	IsKnown    bool
+	Epoch      int32
+	End        int64
+	SinceMS    int64
+
+	sourcePrefix []byte
+}
+
+// Finding is the result of an Inspection.
+type Finding struct {
+	Inspection
+	// Err asks for another inspection after a pause.
+	Err error
+	// Impossible means that no inspection can succeed, for example because the target does not exist.
+	Impossible bool
+	// EpochEnd is the offset at which Inspection.Epoch ends.
+	EpochEnd int64
+
+	offsets  map[copyID]int64 // where the target has the copies of this relay partition
+	readTo   int64            // the end of the last batch that was read, or 0
+	hasHoles bool             // compaction has removed some of the records
+}
+
+// copyID identifies a copy in a target.
+type copyID struct {
+	source int64
+	state.Label
+}
+
+// Read must be called with each batch that the caller reads, in order.
+func (f *Finding) Read(b record.Batch) {
+	if f.readTo > 0 && b.BaseOffset() > f.readTo {
+		f.hasHoles = true
+	}
+	f.readTo = record.EntryEnd(b)
+	if mayBeCopies := b.Magic() == 2 && b.HasProducerID() && !b.IsTransactional() && !b.IsControl(); !mayBeCopies {
+		return
+	}
+	if int64(b.Count()) < f.readTo-b.BaseOffset() {
+		f.hasHoles = true
+	}
+	for r, err := range b.Records(maxOpenBytes(b)) {
+		if err != nil { // no consumer can read these records either
+			return
+		}
+		id, isCopy := f.idOf(r)
+		if !isCopy { // a batch has only the records of one writer
+			return
+		}
+		if f.offsets == nil {
+			f.offsets = map[copyID]int64{}
+		}
+		f.offsets[id] = b.BaseOffset() + int64(r.OffsetDelta)
+	}
+}
+
+// idOf reads the headers that copier.add has written.
+func (f *Finding) idOf(r record.Record) (id copyID, isCopy bool) {
+	for h := range r.Headers() {
+		switch string(h.Key) {
+		case header.Source:
+			offset, isOwn := bytes.CutPrefix(h.Value, f.sourcePrefix)
+			source, err := strconv.ParseInt(string(offset), 10, 64)
+			id.source = source
+			isCopy = isOwn && err == nil
+		case header.Check:
+			id.Kind = state.Check
+			id.Check, _ = strconv.Atoi(string(h.Value)) // 0 matches no check
+		case header.Error:
+			id.Kind = state.KindOfError(string(h.Value))
+		case header.Target:
+			id.AtFault = string(h.Value)
+		}
+	}
+	return id, isCopy
+}
+
+// Repair tells the caller what an inspection has changed.
+type Repair struct {
+	Target protocol.TopicPartition
+	Resent int // the copies that the target had lost, and that are queued again
+	Found  int // the queued copies that the target has already
+}
+
+// Loss is a range of a target's offsets with lost copies whose originals are deleted. The caller must record it, and then
+// call Machine.LossRecorded.
+type Loss struct {
+	Target   protocol.TopicPartition
+	From, To int64
+}
