@@ -14,6 +14,9 @@ import (
 // buildCoordinators builds the coordinators. From then on they learn which partitions of their topics
 // this broker leads.
 func (p *parts) buildCoordinators(context.Context) (err error) {
+	flushedTopics := coordinators.NewFlushedTopics(p.view, p.configs.SyncsEachRecord)
+	p.configs.OnTopicChange(flushedTopics.Forget)
+	p.configs.OnBrokerChange(flushedTopics.ForgetAll)
 	p.coordinators, err = coordinators.New(coordinators.Deps{
 		BrokerID:       p.id,
 		Config:         p.cfg,
@@ -29,6 +32,8 @@ func (p *parts) buildCoordinators(context.Context) (err error) {
 		MayReturn:      p.review.MayReturn, // whether a restore from a backup may still bring back a missing topic
 		CreateTopic:    p.createInternalTopic,
 		NextProducerID: p.producerIDs.Next,
+		FlushedTopics:  flushedTopics,
+		RecordLosses:   p.losses.Record,
 		Logger:         p.levels.Logger,
 	})
 	if err != nil {

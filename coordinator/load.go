@@ -71,6 +71,12 @@ func (r *Runtime[M, A]) tryLoad(p *Partition[M, A]) error {
 	if err != nil {
 		return err
 	}
+	if r.cfg.BeforeServing != nil {
+		if err := r.cfg.BeforeServing(p.ctx, p.Number, replay.Loader); err != nil {
+			return err
+		}
+	}
+	p.hasGap.Store(replay.HasGap)
 	p.appender.loaded(end) // tells the partition's writer where the log ends
 	machines := replay.Loader.Finish(time.Now())
 	n := len(machines)

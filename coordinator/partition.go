@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -26,6 +27,7 @@ type Partition[M StateMachine[A], A any] struct {
 	ctx          context.Context          // ends with the leadership
 	cancel       context.CancelFunc
 	served       chan struct{} // closed when the phase becomes serving
+	hasGap       atomic.Bool
 
 	mu        sync.RWMutex
 	phase     phase
@@ -64,6 +66,21 @@ func (p *Partition[M, A]) Loading() bool {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.phase == loading
+}
+
+// HasGap reports whether the load has found a gap in the log.
+func (p *Partition[M, A]) HasGap() bool { return p.hasGap.Load() }
+
+// Reread gives the records that are in the log now to a loader. Its errors are those of the log.
+func (p *Partition[M, A]) Reread(ctx context.Context, loader Loader[M]) error {
+	replay := Replay[M]{Loader: loader}
+	_, err := readAll(ctx, p.runtime.cfg.Log, p.Number, p.runtime.cfg.LoadBufferBytes, replay.Add)
+	return err
+}
+
+// ConfirmLeader is Log.ConfirmLeader for this leadership.
+func (p *Partition[M, A]) ConfirmLeader(ctx context.Context) error {
+	return p.runtime.cfg.Log.ConfirmLeader(ctx, p.Number, p.Epoch)
 }
 
 // afterLoaded calls f after the partition is loaded and before it serves requests. If it serves

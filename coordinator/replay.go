@@ -17,6 +17,7 @@ type Replay[M any] struct {
 	// error of the first one.
 	Skipped      int
 	FirstSkipped error
+	HasGap       bool // the log has a gap, so it may have lost records
 }
 
 // Loader builds the state machines of one partition from its records.
@@ -33,6 +34,12 @@ type TransactionLoader interface {
 	// EndTransaction is called at a producer's transaction marker. If commit is true, the records of
 	// that transaction take effect. Otherwise they are discarded.
 	EndTransaction(producerID int64, commit bool)
+}
+
+// GapLoader is a Loader that must know where the log may have lost records.
+type GapLoader interface {
+	// AddGap is called for each batch of a gap (see record.Gap). It must not keep the batch.
+	AddGap(gap record.Batch)
 }
 
 // Record is a record of the log.
@@ -52,6 +59,13 @@ func (p *Replay[M]) Add(entry record.Batch) error {
 	}
 	if err := entry.CheckCRC(); err != nil {
 		return err
+	}
+	if entry.IsGap() {
+		p.HasGap = true
+		if loader, knowsGaps := p.Loader.(GapLoader); knowsGaps {
+			loader.AddGap(entry)
+		}
+		return nil
 	}
 	if entry.IsControl() {
 		m, isMarker, err := record.ParseMarker(entry)

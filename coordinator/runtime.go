@@ -32,6 +32,9 @@ type Config[M StateMachine[A], A any] struct {
 	// Do carries out an action of a step. It must not block, because it may be called by the
 	// goroutine that acknowledges a write.
 	Do func(e *Entry[M, A], a A)
+	// BeforeServing gets the loader of a partition that has been read. It may block. After an error, the partition is loaded
+	// again later. Optional.
+	BeforeServing func(ctx context.Context, partition int32, loader Loader[M]) error
 	// Resigned is called when this broker has stopped leading a partition, after all state machines of that
 	// partition have resigned. Optional.
 	Resigned func(p *Partition[M, A])

@@ -174,6 +174,11 @@ func (p *Partition) appendUnderLock(b record.Batch, req AppendRequest) (writtenB
 			return writtenBatch{}, fmt.Errorf("append to %v: %w", p.tp, err)
 		}
 	}
+	if b.IsTransactional() && b.HasProducerID() && req.Writer != ownMarkerWriter {
+		if err := r.checkSettled(p.tp); err != nil {
+			return writtenBatch{}, err
+		}
+	}
 	// RetryExpected means that an earlier batch of this producer has failed, and will be sent again. If the log does not know the
 	// producer yet, it would accept any sequence number, and b would overtake the earlier batch. So refuse b too.
 	if req.RetryExpected && !r.log.Producers.Has(b.ProducerID()) {
@@ -207,7 +212,9 @@ func (req *AppendRequest) write(log commitlog.Writer, b record.Batch, leaderEpoc
 	switch req.Writer {
 	case version2MarkerWriter:
 		return log.AppendVersion2Marker(b, leaderEpoch)
-	case relayStateWriter:
+	case ownMarkerWriter:
+		return log.AppendMarkerOf(req.openSince, b, leaderEpoch)
+	case relayStateWriter, syncPointWriter:
 		return log.AppendOwn(b, leaderEpoch)
 	}
 	return log.AppendAsLeader(b, leaderEpoch, req.Origin)

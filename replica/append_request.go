@@ -27,6 +27,8 @@ type AppendRequest struct {
 
 	// endsTransaction, if set, reports whether a batch ends a transaction. Such a batch is written even to a full disk.
 	endsTransaction func(record.Batch) bool
+	// openSince is the first offset of the transaction that the marker of an ownMarkerWriter ends.
+	openSince int64
 }
 
 // WriterKind says which special rules apply to the writer of a batch. Several kinds concern relays. A relay passes the records
@@ -56,6 +58,10 @@ const (
 	relayStateWriter
 	// version2MarkerWriter appends the marker of a version 2 transaction.
 	version2MarkerWriter
+	// ownMarkerWriter appends a marker that the leader has decided on itself. It is accepted while a gap is unsettled.
+	ownMarkerWriter
+	// syncPointWriter appends a record.SyncPoint. It is not validated.
+	syncPointWriter
 )
 
 // isBroker reports whether the writer is a Gracchus broker that acts as a producer.

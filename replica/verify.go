@@ -25,6 +25,9 @@ func (p *Partition) BeginVerification(producerID int64, epoch int16, sequence in
 	if err := r.checkLeader(p.tp, NoEpoch); err != nil {
 		return Verification{}, false, err
 	}
+	if err := r.checkSettled(p.tp); err != nil {
+		return Verification{}, false, err
+	}
 	pending := r.log.Producers.BeginVerification(producerID, epoch, sequence, time.Now())
 	return Verification{log: r.log, producerID: producerID, pending: pending}, pending != nil, nil
 }
@@ -41,6 +44,9 @@ func (p *Partition) BeginAdd(
 ) (v Verification, needed bool, err error) {
 	r := p.roleState.Load()
 	if err := r.checkLeader(p.tp, NoEpoch); err != nil {
+		return Verification{}, false, err
+	}
+	if err := r.checkSettled(p.tp); err != nil {
 		return Verification{}, false, err
 	}
 	pending, err := r.log.Producers.BeginAdd(producerID, epoch, sequence, period, time.Now())

@@ -18,6 +18,8 @@ func (t *transaction) add(now time.Time, r *request, fx *effects) {
 		respond(fx, r, err)
 	case t.busy(): // an earlier change of state, or the markers of the last transaction, are still being written
 		t.waitForTransition(now, r, fx)
+	case t.is(mustAbort):
+		respond(fx, r, abortableError(r.version2))
 	case t.state == Ongoing && t.contains(r.partitions...):
 		respond(fx, r, nil)
 	case !t.mayGrow(r.partitions, fx): // the coordinator lacks the memory; the error makes the producer retry
@@ -30,6 +32,10 @@ func (t *transaction) add(now time.Time, r *request, fx *effects) {
 		to.partitions = sorted(all) // also removes duplicates
 		if t.state != Ongoing {
 			to.startMS = now.UnixMilli()
+			t.beganHere = true
+		}
+		if r.durable {
+			to.flags |= durable
 		}
 		t.transitionTo(now, to, r, fx) // writes the new state, and responds when it is durable
 	}
@@ -42,8 +48,14 @@ func (t *transaction) verify(producerID int64, epoch int16, partitions []Verifie
 	if t.state == Dead {
 		return errIDMapping
 	}
+	if t.isOutdatedFor(producerID, epoch) {
+		return errAbortable
+	}
 	if err := t.checkProducer(producerID, epoch); err != nil {
 		return err
+	}
+	if t.is(mustAbort) {
+		return errAbortable
 	}
 	if t.state.prepared() { // the transaction is being committed or aborted
 		return errConcurrent

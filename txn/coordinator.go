@@ -11,6 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
 // Each transactional id has a state machine (type transaction). The generic runtime of package coordinator loads the machines from
@@ -31,7 +32,11 @@ type Config struct {
 	// Connections is the number of connections to each broker for commit and abort markers. As many again are used to verify
 	// that a partition is part of a transaction. The default is 1.
 	Connections int
-	Logger      *slog.Logger // nil discards
+	// FlushedTopics tells which topics have flush.messages=1. nil means that none has.
+	FlushedTopics FlushedTopics
+	// RecordLosses stores reports about transactions that may have lost a part. It may block. nil discards them.
+	RecordLosses func(context.Context, []replicastatus.Loss) error
+	Logger       *slog.Logger // nil discards
 }
 
 // Coordinator coordinates the transactional ids whose partitions of __transaction_state this
@@ -45,6 +50,8 @@ type Coordinator struct {
 	settings       Settings
 	connections    int // Config.Connections, at least 1
 	nextProducerID func(ctx context.Context) (int64, error)
+	flushedTopics  FlushedTopics
+	recordLosses   func(context.Context, []replicastatus.Loss) error
 	ids            *coordinator.Runtime[*transaction, action] // has the state machines of the transactional ids
 	markers        *markerSender                              // sends commit and abort markers to the leaders of partitions
 	adds           *addSender                                 // asks the coordinators on other brokers to add partitions to transactions
@@ -77,6 +84,8 @@ func New(cfg Config, log coordinator.Log, view *cluster.View, sender peer.Sender
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	c := &Coordinator{settings: cfg.Settings, nextProducerID: cfg.NextProducerID, markers: newMarkerSender(cfg, view, sender)}
 	c.connections = max(cfg.Connections, 1)
+	c.flushedTopics = cfg.FlushedTopics
+	c.recordLosses = cfg.RecordLosses
 	c.adds = newAddSender(sender, cfg.RequestTimeout)
 	c.timeouts.logger = cfg.Logger
 	c.ids = coordinator.New(coordinator.Config[*transaction, action]{
@@ -85,6 +94,7 @@ func New(cfg Config, log coordinator.Log, view *cluster.View, sender peer.Sender
 		New:             func(id string) *transaction { return newTransaction(id, &c.settings.Limits) },
 		NewLoader:       func() coordinator.Loader[*transaction] { return newLoader(&c.settings.Limits) },
 		Do:              c.do,
+		BeforeServing:   c.reportOutdated,
 		Resigned:        c.markers.drop,
 		Index:           &coordinator.Index[*transaction]{Labels: (*transaction).labels, Revision: (*transaction).labelRevision},
 		Scans:           c.scans(cfg.Logger),

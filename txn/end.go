@@ -22,6 +22,10 @@ func (t *transaction) end(now time.Time, r *request, fx *effects) {
 		t.waitForTransition(now, r, fx)
 	case t.state == prepared: // a repeated request; it waits for the markers, and for the transition to the complete state
 		t.waitForTransition(now, r, fx)
+	case r.commit && t.is(mustAbort):
+		respond(fx, r, abortableError(r.version2))
+	case t.mustSyncOffsets(r):
+		fx.Do(action{syncOffsets: &offsetsSync{request: r, partitions: t.offsetsPartitions()}})
 	case t.state == Ongoing:
 		to := t.logValue
 		to.state = prepared

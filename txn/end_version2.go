@@ -24,6 +24,10 @@ func (t *transaction) endVersion2(now time.Time, r *request, fx *effects) {
 		t.waitForTransition(now, r, fx)
 	case r.commit && t.state != Ongoing: // there is nothing to commit; an abort is allowed, see prepareVersion2
 		respond(fx, r, errTxnState)
+	case r.commit && t.is(mustAbort):
+		respond(fx, r, abortableError(r.version2))
+	case t.mustSyncOffsets(r):
+		fx.Do(action{syncOffsets: &offsetsSync{request: r, partitions: t.offsetsPartitions()}})
 	case t.epochsAreUsedUp() && r.fetchedProducerID == NoProducerID:
 		fx.Do(action{needsProducerID: r}) // sets r.fetchedProducerID in the background, and then handles r again
 	default:
@@ -77,12 +81,17 @@ func (t *transaction) endHasRaisedEpoch(r *request) bool {
 // endHasReplacedProducerID recognizes a request with the last epoch of the previous producer id, as long as no transaction has begun
 // with the new id.
 func (t *transaction) endHasReplacedProducerID(r *request) bool {
-	if r.producerID != t.previousProducerID || r.epoch != maxProducerEpoch {
+	if !t.isLastOfPreviousID(r) {
 		return false
 	}
 	// In version 2, the prepared and complete states already have the epoch of the next transaction.
 	epochIsUnused := t.state == Empty || (t.version2 && t.state != Ongoing)
 	return t.epoch == 0 && epochIsUnused
+}
+
+// isLastOfPreviousID reports whether a request has the previous producer id, and the epoch in which that id was replaced.
+func (t *transaction) isLastOfPreviousID(r *request) bool {
+	return r.producerID == t.previousProducerID && (r.epoch == maxProducerEpoch || r.epoch == t.previousEpoch)
 }
 
 // handleLateEnd handles an EndTxn request for a transaction that has ended. Either the first response was

@@ -11,6 +11,7 @@ import (
 
 // These are Kafka's errors under short names. Clients get them in normal operation, so they are returned without added context.
 var (
+	errAbortable      error = kerr.TransactionAbortable
 	errConcurrent     error = kerr.ConcurrentTransactions
 	errFenced         error = kerr.ProducerFenced
 	errIDMapping      error = kerr.InvalidProducerIDMapping
@@ -19,6 +20,15 @@ var (
 	errNotCoordinator error = kerr.NotCoordinator
 	errTxnState       error = kerr.InvalidTxnState
 )
+
+// abortableError returns the error that makes a producer abort its transaction, and go on with the next one. Version 1 has no error
+// for just that. After UNKNOWN_PRODUCER_ID, producers abort and then ask for a new epoch (KIP-360).
+func abortableError(version2 bool) error {
+	if version2 {
+		return errAbortable
+	}
+	return kerr.UnknownProducerID
+}
 
 // refusals are errors of an append after which the records are certainly not in the log.
 var refusals = []error{

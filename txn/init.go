@@ -48,7 +48,11 @@ func (t *transaction) mayContinue(r *request) bool {
 	}
 	// The previous producer id has used up its epochs. Its producer repeats a request whose
 	// response was lost.
-	return r.producerID == t.previousProducerID && r.epoch >= maxProducerEpoch
+	if r.producerID == t.previousProducerID && r.epoch >= maxProducerEpoch {
+		return true
+	}
+	// The same, for a producer id that was replaced after a gap.
+	return t.isLastOfPreviousID(r) && t.state == Empty && t.epoch == 0
 }
 
 // needsNewProducerID reports whether the transactional id must get a new producer id.
@@ -64,6 +68,11 @@ func (t *transaction) needsNewProducerID(r *request) bool {
 	// A repeated request normally gets the current epoch. That is impossible if an abort has raised the epoch to fencingEpoch.
 	isRepeat := r.epoch == t.previousEpoch
 	if isRepeat && t.epoch == fencingEpoch {
+		return true
+	}
+	// The partitions may know later epochs of this producer id, and transactions that must never be committed.
+	isPresentProducer := r.producerID == t.producerID && (r.epoch >= t.epoch || isRepeat)
+	if (t.is(outdated) || t.precedesGap) && (isNewProducer || isPresentProducer) {
 		return true
 	}
 	// A mirror may have copied batches of another cluster's producers, whose ids are below r.minProducerID. If t.producerID is that
@@ -118,7 +127,8 @@ func (t *transaction) fenceAndAbort(now time.Time, r *request, fx *effects) {
 	}
 	pending := t.transitionTo(now, to, r, fx)
 	pending.previousEpoch = NoEpoch
-	if t.version2 {
+	isRecovering := t.is(mustAbort) && r != nil && r.producerID == t.producerID && r.epoch == t.epoch // as abortableError has asked
+	if t.version2 || isRecovering {
 		pending.previousEpoch = to.epoch - 1 // the producer's old epoch then counts as a repeated request in bumpEpoch
 	}
 }

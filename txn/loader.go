@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
 // loader reads a partition of __transaction_state. Add gets each record in turn, and keeps the last state of each
@@ -11,15 +12,22 @@ import (
 type loader struct {
 	limits *Limits
 	ids    map[string]logValue
+
+	newestMS int64 // the latest time of a state so far
+	// beforeGap has the ids whose last record lies before a gap. The value is that gap, if it has made the id outdated.
+	beforeGap map[string]*record.OffsetGap
 }
 
-func newLoader(limits *Limits) *loader { return &loader{limits, map[string]logValue{}} }
+func newLoader(limits *Limits) *loader {
+	return &loader{limits: limits, ids: map[string]logValue{}, beforeGap: map[string]*record.OffsetGap{}}
+}
 
 func (l *loader) Add(r coordinator.Record) error {
 	id, err := parseKey(r.Key)
 	if err != nil {
 		return err
 	}
+	delete(l.beforeGap, string(id))
 	if r.Value == nil {
 		delete(l.ids, string(id))
 		return nil
@@ -34,6 +42,7 @@ func (l *loader) Add(r coordinator.Record) error {
 		v.setVersion2(true)
 	}
 	l.ids[string(id)] = v
+	l.newestMS = max(l.newestMS, v.updateMS)
 	return nil
 }
 
@@ -47,7 +56,11 @@ func (v *logValue) completes(prepared *logValue) bool {
 func (l *loader) Finish(time.Time) map[string]*transaction {
 	ids := make(map[string]*transaction, len(l.ids))
 	for id, v := range l.ids {
-		ids[id] = loadedTransaction(id, l.limits, v)
+		t := loadedTransaction(id, l.limits, v)
+		gap, precedesGap := l.beforeGap[id]
+		t.precedesGap = precedesGap
+		t.unwritten = gap != nil
+		ids[id] = t
 	}
 	return ids
 }

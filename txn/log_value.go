@@ -25,7 +25,23 @@ type logValue struct {
 	// epochs are used up. Because it is in the log, a coordinator that takes over recognizes a repeated EndTxn which has the old id.
 	loggedPreviousID int64
 	nextID           int64 // in a prepared state, the producer id that follows if the epochs are used up
+
+	flags flags
 }
+
+// flags are what a logValue has beyond Kafka's fields. The bits are stored, so they must not change.
+type flags uint8
+
+const (
+	// durable means that the producer has written to a topic with flush.messages=1. See durable.go.
+	durable flags = 1 << iota
+	// mustAbort means that a partition of the open transaction has a gap, which may hide some of the transaction's records.
+	mustAbort
+	// outdated means that the transaction log may have lost later states of this producer id. See outdated.go.
+	outdated
+)
+
+func (v *logValue) is(f flags) bool { return v.flags&f != 0 }
 
 // setVersion2 sets whether a transaction that is about to be written follows version 2, and clears the two ids.
 func (v *logValue) setVersion2(version2 bool) {
@@ -42,6 +58,16 @@ func (v *logValue) clearPreviousAndNextID() {
 		v.loggedPreviousID = NoProducerID
 		v.nextID = NoProducerID
 	}
+}
+
+// contains reports whether all these partitions are in the transaction.
+func (v *logValue) contains(partitions ...protocol.TopicPartition) bool {
+	for _, tp := range partitions {
+		if _, in := slices.BinarySearchFunc(v.partitions, tp, protocol.TopicPartition.Compare); !in {
+			return false
+		}
+	}
+	return true
 }
 
 // commit reports whether a prepared transaction will be committed.

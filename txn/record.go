@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -28,6 +29,7 @@ const (
 	tagPreviousProducerID = 0
 	tagNextProducerID     = 1
 	tagTransactionVersion = 2
+	tagFlags              = 10_000 // only Gracchus has it
 )
 
 // keyIsFlexible tells package wire that keys have the classic encoding, and not the flexible one (KIP-482).
@@ -111,6 +113,8 @@ func parseTags(reader *wire.Reader, v *logValue) {
 			nextID = max(r.Int64(), NoProducerID)
 		case tagTransactionVersion:
 			transactionVersion = r.Int16()
+		case tagFlags:
+			v.flags = flags(r.Int8())
 		}
 		return !r.Failed()
 	})
@@ -126,10 +130,10 @@ func parseTags(reader *wire.Reader, v *logValue) {
 }
 
 // appendValue writes the value as Kafka does, except for the order of topics, which Kafka leaves
-// undefined. Only version 2 transactions need the format with tags.
+// undefined. Only version 2 transactions and flags need the format with tags.
 func appendValue(dst []byte, v *logValue) []byte {
 	format := valuePlain
-	flexible := v.version2
+	flexible := v.version2 || v.flags != 0
 	if flexible {
 		format = valueTagged
 	}
@@ -176,35 +180,39 @@ func appendPartitions(dst []byte, partitions []protocol.TopicPartition, flexible
 	return dst
 }
 
-// appendTags writes the tagged fields of a version 2 transaction: their number, and then the tag, size and value of each.
+// appendTags writes the tagged fields: their number, and then the tag, size and value of each.
 func appendTags(dst []byte, v *logValue) []byte {
-	const int16Bytes, int64Bytes = 2, 8
-	hasPreviousID := v.loggedPreviousID != NoProducerID
-	hasNextID := v.nextID != NoProducerID
-	count := byte(1) // the version is always written
-	if hasPreviousID {
-		count++
+	const int8Bytes, int16Bytes, int64Bytes = 1, 2, 8
+	count := len(dst) // the position of the number
+	dst = append(dst, 0)
+	appendTag := func(tag uint64, size byte) {
+		dst[count]++
+		dst = binary.AppendUvarint(dst, tag)
+		dst = append(dst, size)
 	}
-	if hasNextID {
-		count++
-	}
-	dst = append(dst, count)
-	if hasPreviousID {
-		dst = append(dst, tagPreviousProducerID, int64Bytes)
+	if v.version2 && v.loggedPreviousID != NoProducerID {
+		appendTag(tagPreviousProducerID, int64Bytes)
 		dst = wire.AppendInt64(dst, v.loggedPreviousID)
 	}
-	if hasNextID {
-		dst = append(dst, tagNextProducerID, int64Bytes)
+	if v.version2 && v.nextID != NoProducerID {
+		appendTag(tagNextProducerID, int64Bytes)
 		dst = wire.AppendInt64(dst, v.nextID)
 	}
-	dst = append(dst, tagTransactionVersion, int16Bytes)
-	return wire.AppendInt16(dst, Version2)
+	if v.version2 {
+		appendTag(tagTransactionVersion, int16Bytes)
+		dst = wire.AppendInt16(dst, Version2)
+	}
+	if v.flags != 0 {
+		appendTag(tagFlags, int8Bytes)
+		dst = append(dst, byte(v.flags))
+	}
+	return dst
 }
 
 // logValueSize is an upper bound of the bytes that appendValue appends.
 func logValueSize(v *logValue) int {
-	// The number of tags, two producer ids with tag and size, and the transaction version with tag and size.
-	const tags = 1 + 2*(2+8) + 2 + 2
+	// The number of tags, two producer ids with tag and size, and the transaction version and the flags with tag and size.
+	const tags = 1 + 2*(2+8) + (2 + 2) + (3 + 1)
 	// The format, producer id, epoch, timeout, state, number of topics, and the two times.
 	n := 2 + 8 + 2 + 4 + 1 + 4 + 8 + 8 + tags
 	for _, tp := range v.partitions {

@@ -29,6 +29,7 @@ const (
 	opInit op = iota // InitProducerId
 	opAdd            // AddPartitionsToTxn
 	opEnd            // EndTxn
+	opDoom           // a partition has a gap; see doom
 )
 
 // request is a request about one transactional id.
@@ -40,10 +41,13 @@ type request struct {
 	timeoutMS         int32                     // only for opInit
 	minProducerID     int64                     // only for opInit; see InitRequest.OldProducers
 	fetchedProducerID int64                     // for opInit and opEnd: an unused producer id fetched for this request, or NoProducerID
-	partitions        []protocol.TopicPartition // only for opAdd; sorted
+	partitions        []protocol.TopicPartition // for opAdd and opDoom; sorted
 	commit            bool                      // only for opEnd
 	version2          bool                      // for opAdd and opEnd: the transaction follows version 2 (KIP-890)
 	batched           bool                      // it waits at most maxBatchedWait
+	durable           bool                      // only for opAdd: the topic of a partition has flush.messages=1
+	offsetsSynced     bool                      // only for opEnd: the offsets that the transaction commits are synced
+	beganBeforeMS     int64                     // only for opDoom
 	respond           func(InitResult)          // all kinds of request use this result type, although some need only its Err
 
 	deadline time.Time // when the request has waited long enough; zero before it waits
@@ -56,6 +60,10 @@ func (t *transaction) handle(now time.Time, r *request, fx *effects) {
 		fx.Do(action{again: r}) // the id was removed or has moved, so ask the coordinator to look it up again
 	case r.op == opInit:
 		t.init(now, r, fx)
+	case r.op == opDoom:
+		t.doom(now, r, fx)
+	case t.isOutdatedFor(r.producerID, r.epoch):
+		t.handleOutdated(now, r, fx)
 	case r.op == opAdd:
 		t.add(now, r, fx)
 	case r.version2: // the remaining cases are opEnd

@@ -23,6 +23,8 @@ type action struct {
 	needsProducerID *request
 	// again is a request that has reached a state machine that is no longer in use (Dead). Its id has to be looked up again.
 	again *request
+	// syncOffsets is a commit that has to be handled again when the offsets of its transaction are synced.
+	syncOffsets *offsetsSync
 	// timedOut is a transaction that is being aborted because of its timeout.
 	timedOut *timedOutTransaction
 }
@@ -30,9 +32,12 @@ type action struct {
 // The following methods make transaction a coordinator.StateMachine.
 
 // Loaded is called after the state was read from the log. If the transaction was prepared, its markers still have to be written.
-func (t *transaction) Loaded(_ time.Time, fx *effects) {
-	if t.state.prepared() {
+func (t *transaction) Loaded(now time.Time, fx *effects) {
+	switch {
+	case t.state.prepared():
 		fx.Do(action{writeMarkers: new(t.logValue)}) // a copy of the state that is in the log
+	case t.unwritten: // so that the next load does not report the id again
+		t.transitionTo(now, t.logValue, nil, fx)
 	}
 }
 

@@ -2,11 +2,9 @@ package txn
 
 import (
 	"math"
-	"slices"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/coordinator"
-	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // NoProducerID and NoEpoch stand for no producer.
@@ -48,6 +46,10 @@ type transaction struct {
 	previousProducerID int64
 	previousEpoch      int16
 
+	precedesGap bool // the producer id was handed out before a gap of the transaction log; see outdated.go
+	unwritten   bool // the load has found the state outdated, and the log does not say so yet
+	beganHere   bool // this coordinator has begun the open transaction, so startMS is a time of its own clock
+
 	pendingTransition *transition // nil if no transition is being written
 	waiting           []*request  // requests that wait until the id is not busy
 	nextTick          time.Time   // when Tick is due; zero is never
@@ -72,16 +74,6 @@ func (t *transaction) busy() bool { return t.pendingTransition != nil || t.state
 
 // epochsAreUsedUp reports whether the producer can get no higher epoch. It then goes on with a new producer id, in epoch 0.
 func (t *transaction) epochsAreUsedUp() bool { return t.epoch >= maxProducerEpoch }
-
-// contains reports whether all these partitions are in the transaction.
-func (t *transaction) contains(partitions ...protocol.TopicPartition) bool {
-	for _, tp := range partitions {
-		if _, in := slices.BinarySearchFunc(t.partitions, tp, protocol.TopicPartition.Compare); !in {
-			return false
-		}
-	}
-	return true
-}
 
 // Tick writes a failed transition again if its retry is due, and refuses the requests that have waited too long. Then it computes
 // nextTick from the remaining deadlines. An early call does no harm.

@@ -14,6 +14,7 @@ type transition struct {
 	id        string
 	to        logValue
 	tombstone bool  // remove the id
+	synced    bool  // the record must survive a power failure
 	timeMS    int64 // the record's timestamp, in ms since 1970
 	// The producer sends this id and epoch if it repeats its request. They are not written. They keep their values from one state to
 	// the next, unless the caller of transitionTo sets them.
@@ -38,7 +39,11 @@ func (t *transaction) transitionTo(now time.Time, to logValue, r *request, fx *e
 		// recognizes a repeated request.
 		to.loggedPreviousID = t.producerID
 	}
+	if to.state != Ongoing {
+		to.flags &^= mustAbort
+	}
 	t.pendingTransition = &transition{
+		synced:             t.mustSync(&to),
 		id:                 t.id,
 		to:                 to,
 		previousProducerID: t.previousProducerID,
@@ -99,6 +104,7 @@ func (t *transaction) applyTransition(now time.Time, tr *transition, r *request,
 		t.state = Dead
 		return
 	}
+	t.precedesGap = t.precedesGap && tr.to.producerID == t.producerID
 	t.logValue = tr.to
 	t.inLog = true
 	t.previousProducerID = tr.previousProducerID
@@ -129,8 +135,9 @@ func (tr *transition) Size() int {
 	return overhead + len(tr.id) + logValueSize(&tr.to)
 }
 
-// Kind returns the zero Kind: the write is itself part of no transaction, and waits for the replicas as usual.
-func (tr *transition) Kind() coordinator.Kind { return coordinator.Kind{} }
+func (tr *transition) Kind() coordinator.Kind {
+	return coordinator.Kind{Synced: tr.synced && !tr.tombstone}
+}
 
 func (tr *transition) AppendTo(b *coordinator.BatchBuilder) {
 	b.Key = appendKey(b.Key[:0], tr.id)

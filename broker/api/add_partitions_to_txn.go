@@ -30,6 +30,10 @@ func (h *txnHandlers) addPartitionsToTxn(
 			resp.ErrorCode = h.codes.of(err)
 			return nil
 		}
+		if inquiry, found := txn.ReadInquiry(req); found { // such a request has no transactions
+			txn.WriteAnswer(resp, h.coordinators.Answer(ctx, inquiry))
+			return nil
+		}
 		var err error
 		resp.Transactions, err = h.addToTransactions(ctx, r, req.Transactions)
 		return err

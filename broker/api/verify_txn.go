@@ -61,7 +61,7 @@ func version2Period(f feature.Finalized) producerstate.Period {
 }
 
 // begin adds the partition to pending if the coordinator must be asked about it. It ignores errors other than an outdated
-// producer epoch. For example, if this broker does not lead the partition, the append returns that error later.
+// producer epoch and an unsettled gap. For example, if this broker does not lead the partition, the append returns that error later.
 func (c *txnCheck) begin(tp protocol.TopicPartition, part *replica.Partition, sequence int32) {
 	var v replica.Verification
 	var needed bool
@@ -74,6 +74,8 @@ func (c *txnCheck) begin(tp protocol.TopicPartition, part *replica.Partition, se
 	switch {
 	case errors.Is(err, kerr.InvalidProducerEpoch):
 		c.fail(tp, kerr.InvalidProducerEpoch)
+	case errors.Is(err, kerr.NotEnoughReplicas): // a gap is unsettled; if that ended before the append, the batch would be unverified
+		c.fail(tp, kerr.CoordinatorNotAvailable)
 	case needed:
 		c.pending = append(c.pending, pendingCheck{tp: tp, part: part, sequence: sequence, Verification: v})
 	}

@@ -82,6 +82,9 @@ func (d *Dump) examineSnapshot(f *fileReader) {
 		d.reportDamage(f, 0, f.size, "%v", err)
 	}
 	for _, p := range producers {
+		if p.IsGap() {
+			continue
+		}
 		fields := []Field{
 			{"producerId", p.ID},
 			{"producerEpoch", p.Epoch},

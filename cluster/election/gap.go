@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
@@ -13,7 +14,7 @@ import (
 const (
 	// offsetsPerMissedEpoch is the guess if no replica knows how far the partition had come. It applies to each leader epoch
 	// since the leader's last record, because each of those leaders may have appended such a gap too.
-	offsetsPerMissedEpoch = 1_000_000_000
+	offsetsPerMissedEpoch = record.GuessedGapOffsets
 	// maxMissedEpochs bounds that guess. Mirrors and restores raise an epoch by far more than elections do.
 	maxMissedEpochs = 20
 )

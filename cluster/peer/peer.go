@@ -68,6 +68,10 @@ const (
 	// ForShareClaims is for "claims" in share groups. To find out which record crashes a consumer, a broker gives the consumer a single
 	// record. Its claim first asks the other brokers to send that consumer nothing for a few seconds. Consumers wait for the result.
 	ForShareClaims
+	// ForTransactionInquiries is for the questions of leaders to transaction coordinators, which may read their logs to answer.
+	ForTransactionInquiries
+	// ForTransactionSyncs is for the requests to sync the offsets that a transaction commits.
+	ForTransactionSyncs
 )
 
 // ForAddPartitions is for the requests with which a leader adds its partitions to transactions. Such a request may wait for

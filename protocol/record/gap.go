@@ -24,3 +24,10 @@ func Gap(offsets int32) Batch {
 func (b Batch) IsGap() bool {
 	return b.Count() == 0 && !b.HasProducerID() && b.MaxTimestamp() == NoTimestamp
 }
+
+// GuessedGapOffsets is the least size of a gap whose end is a guess, because no replica knew how far the partition had come.
+const GuessedGapOffsets = 1_000_000_000
+
+// MayHideSynced reports whether a gap may cover records that were synced, as after an unclean election or the loss of a disk.
+// A smaller gap ends at the offset limit of a replica that had all committed records, and that replica still has what it has synced.
+func (b Batch) MayHideSynced() bool { return b.LastOffsetDelta() >= GuessedGapOffsets-1 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
@@ -103,7 +104,7 @@ func (c *copier) copyBatch(b record.Batch, lastOffset int64) error {
 		batchDiffers = !kept.Whole
 	case b.Magic() < 2: // the old formats have no empty batches, so nothing is left
 		batchDiffers = true
-	case c.producerNeeds(b, lastOffset): // only the header stays
+	case c.producerNeeds(b, lastOffset), c.coordinatorNeeds(b): // only the header stays
 		c.out = record.AppendEmpty(c.out, b)
 		batchDiffers = b.Count() > 0
 	default:
@@ -182,4 +183,10 @@ func (c *copier) producerNeeds(b record.Batch, lastOffset int64) bool {
 	}
 	// The producer's state has no batch of records, and depends only on a marker of its current epoch.
 	return b.IsControl() && b.ProducerEpoch() == p.epoch
+}
+
+// coordinatorNeeds reports whether a batch is a gap of __transaction_state. It tells each later coordinator that the records before
+// it may be outdated.
+func (c *copier) coordinatorNeeds(b record.Batch) bool {
+	return b.IsGap() && c.log.Partition().Topic == protocol.TransactionStateTopic
 }

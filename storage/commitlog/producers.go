@@ -34,6 +34,7 @@ type Producers struct {
 	unstableOutdated atomic.Bool  // firstUnstable does not consider the current high watermark yet
 	count            atomic.Int32 // the number of producers
 	openSince        atomic.Int64 // see OpenSince; noOpenTransaction if none is open
+	unsettledGap     atomic.Bool  // see HasUnsettledGap
 }
 
 // All returns copies of the states of all producers, in no order.
@@ -43,14 +44,13 @@ func (p *Producers) All() []producerstate.Producer {
 	return p.state.Producers()
 }
 
-// Has removes mirrored batches from the producer's state, and then reports whether the log still knows the producer. Such batches
-// come from another cluster, where the same id meant another producer. Only a leader may call it.
+// Has removes mirrored batches from the producer's state, and then reports whether the log still knows the producer's next sequence
+// number. Such batches come from another cluster, where the same id meant another producer. Only a leader may call it.
 func (p *Producers) Has(producerID int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.forgetMirrored(producerID)
-	_, known := p.state.Producer(producerID)
-	return known
+	return p.state.KnowsNextSequence(producerID)
 }
 
 // OldestTransaction returns the oldest open transaction. ok is false if none is open. It takes mu, unless no transaction
@@ -86,6 +86,9 @@ func (p *Producers) Expire(now time.Time, expiration time.Duration) {
 // updates the transaction index, too.
 func (p *Producers) update(s *segment, b record.Batch) error {
 	ended := p.state.Append(b)
+	if b.Count() == 0 {
+		p.unsettledGap.Store(p.state.Gap().Unsettled)
+	}
 	if ended == nil || !ended.Aborted {
 		return nil
 	}
@@ -110,4 +113,5 @@ func (p *Producers) reset(offset int64) {
 	p.greatestHighWatermark = offset
 	p.firstUnstable.Store(noUnstableOffset)
 	p.openSince.Store(noOpenTransaction)
+	p.unsettledGap.Store(false)
 }

@@ -33,6 +33,7 @@ func (p *Producers) updateFirstUnstable() {
 		since = t.Timestamp
 	}
 	p.openSince.Store(since)
+	p.unsettledGap.Store(p.state.Gap().Unsettled) // this method also runs whenever the state was replaced
 }
 
 // updateStableOffset updates the last stable offset after the high watermark has moved. If another goroutine holds mu, its

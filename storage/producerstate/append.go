@@ -13,6 +13,9 @@ func (s *State) Append(b record.Batch) *CompletedTxn {
 	var ended *CompletedTxn
 	switch {
 	case !b.HasProducerID(): // the batch belongs to no producer's state
+		if b.Count() == 0 {
+			s.appendEmpty(b)
+		}
 	case b.IsControl():
 		ended = s.appendMarker(b)
 	default:

@@ -18,7 +18,8 @@ import (
 //
 // Errors wrap kerr.InvalidProducerEpoch, OutOfOrderSequenceNumber, InvalidTxnState or
 // TransactionCoordinatorFenced. As in Kafka, any sequence number is accepted for an unknown
-// producer id, and a duplicate that is too old for the cache is out of order.
+// producer id, and a duplicate that is too old for the cache is out of order. A producer's first batch after a gap may skip
+// sequence numbers.
 //
 // A coordinator's batches have no sequence numbers to check. Replicated batches are not checked at all, because the leader has
 // done that.
@@ -54,7 +55,7 @@ func (s *State) Check(b record.Batch, o Origin) (dup *CachedBatch, err error) {
 		if err := s.checkNotOvertaking(b); err != nil {
 			return nil, err
 		}
-		if err := p.checkSequence(epoch, b.BaseSequence()); err != nil {
+		if err := p.checkSequence(epoch, b.BaseSequence()); err != nil && !s.skipsLostBatches(p, b) {
 			return nil, err
 		}
 	}

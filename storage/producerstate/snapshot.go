@@ -28,28 +28,35 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Encode returns a snapshot file with the current state, which is that at the offset s.EndOffset.
 func (s *State) Encode() []byte {
-	buf := make([]byte, snapshotHeader, snapshotHeader+s.Len()*snapshotEntry)
-	wire.PutInt16(buf, snapshotVersion)
-	wire.PutInt32(buf[posCount:], int32(s.Len()))
+	buf := make([]byte, snapshotHeader, snapshotHeader+(s.Len()+1)*snapshotEntry)
 	for _, p := range s.producers.byID {
-		last, ok := p.LastBatch()
-		if !ok {
-			last = CachedBatch{LastSequence: -1, LastOffset: -1} // in the file, this means that the producer has no batch
-		}
-		buf = wire.AppendInt64(buf, p.ID)
-		buf = wire.AppendInt16(buf, p.Epoch)
-		buf = wire.AppendInt32(buf, last.LastSequence)
-		buf = wire.AppendInt64(buf, last.LastOffset)
-		buf = wire.AppendInt32(buf, last.OffsetDelta)
-		buf = wire.AppendInt64(buf, p.LastTimestamp)
-		buf = wire.AppendInt32(buf, p.CoordinatorEpoch)
-		buf = wire.AppendInt64(buf, p.TxnFirstOffset)
+		buf = appendProducer(buf, p)
 	}
+	if s.gap.To > 0 {
+		buf = appendProducer(buf, s.gap.snapshotEntry())
+	}
+	wire.PutInt16(buf, snapshotVersion)
+	wire.PutInt32(buf[posCount:], int32((len(buf)-snapshotHeader)/snapshotEntry))
 	binary.BigEndian.PutUint32(buf[posCRC:], crc32.Checksum(buf[posCount:], castagnoli))
 	return buf
 }
 
-// Decode parses a snapshot file. Errors wrap ErrSnapshot.
+func appendProducer(buf []byte, p *Producer) []byte {
+	last, ok := p.LastBatch()
+	if !ok {
+		last = CachedBatch{LastSequence: -1, LastOffset: -1} // in the file, this means that the producer has no batch
+	}
+	buf = wire.AppendInt64(buf, p.ID)
+	buf = wire.AppendInt16(buf, p.Epoch)
+	buf = wire.AppendInt32(buf, last.LastSequence)
+	buf = wire.AppendInt64(buf, last.LastOffset)
+	buf = wire.AppendInt32(buf, last.OffsetDelta)
+	buf = wire.AppendInt64(buf, p.LastTimestamp)
+	buf = wire.AppendInt32(buf, p.CoordinatorEpoch)
+	return wire.AppendInt64(buf, p.TxnFirstOffset)
+}
+
+// Decode parses a snapshot file. One entry may be no producer; see Producer.IsGap. Errors wrap ErrSnapshot.
 func Decode(b []byte) ([]Producer, error) {
 	if len(b) < snapshotHeader {
 		return nil, fmt.Errorf("%w: %d bytes", ErrSnapshot, len(b))

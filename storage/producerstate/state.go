@@ -22,6 +22,7 @@ type State struct {
 	// watermark. Both ascend by first offset.
 	open, completed []transaction
 	endOffset       int64
+	gap             Gap
 	search          Search // progress of the search in the log for the batches that a snapshot lacks
 
 	// A verification asks the coordinator whether a transaction is open, before its first batch is appended.
@@ -68,6 +69,10 @@ func (s *State) Load(producers []Producer, endOffset, nowMS int64) {
 	// The snapshot has only the newest batch of each producer. A later search of the log finds the earlier batches.
 	s.search = Search{Before: endOffset, Left: MaxSearchedBatches}
 	for _, p := range producers {
+		if p.IsGap() {
+			s.gap = gapOfSnapshotEntry(&p)
+			continue
+		}
 		if s.expired(&p, nowMS) {
 			continue
 		}
@@ -91,6 +96,7 @@ func (s *State) Reset(endOffset int64) {
 	s.completed = s.completed[:0]
 	s.endOffset = endOffset
 	s.search = Search{}
+	s.gap = Gap{}
 }
 
 // TruncateBefore notes that the log now starts at logStart. Producers stay even if all their

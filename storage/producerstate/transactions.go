@@ -52,6 +52,25 @@ func (s *State) OldestTransaction() (t OpenTransaction, ok bool) {
 	return OpenTransaction{ProducerID: s.open[0].producerID, FirstOffset: s.open[0].firstOffset, Timestamp: s.open[0].timestamp}, true
 }
 
+// WithOpenTransaction returns copies of the producers that have an open transaction.
+func (s *State) WithOpenTransaction() []Producer {
+	producers := make([]Producer, len(s.open))
+	for i, t := range s.open {
+		producers[i] = *s.producers.byID[t.producerID]
+	}
+	return producers
+}
+
+// Transactional returns copies of the producers that have a marker or an open transaction, in no order.
+func (s *State) Transactional() (producers []Producer) {
+	for _, p := range s.producers.byID {
+		if p.CoordinatorEpoch >= 0 || p.TxnFirstOffset >= 0 {
+			producers = append(producers, *p)
+		}
+	}
+	return producers
+}
+
 // isInOpenTransaction reports whether a batch with this epoch belongs to the producer's open transaction. A batch with a
 // later epoch belongs to the next transaction.
 func (s *State) isInOpenTransaction(producerID int64, epoch int16) bool {

@@ -28,7 +28,8 @@ type Set struct {
 	ShareState   *state.Coordinator
 	ShareClient  *state.Client // reaches the share coordinator of any key
 
-	all []Coordinator // in the order of kinds
+	settler *settler
+	all     []Coordinator // in the order of kinds
 }
 
 // kinds lists the coordinators in the order of their start: for groups, for transactions, and for the state of share groups.
@@ -91,6 +92,8 @@ var kinds = []Kind{{
 			Connections:    d.Sizes.TransactionConnections(),
 			PartitionsOf:   d.PartitionsOf,
 			NextProducerID: d.NextProducerID,
+			FlushedTopics:  d.FlushedTopics,
+			RecordLosses:   d.RecordLosses,
 			Logger:         logger,
 		}, log, d.View, d.Peers)
 		return s.Transactions, err

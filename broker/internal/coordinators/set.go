@@ -15,7 +15,9 @@ import (
 	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/txn"
 )
 
 // A Set has all coordinators of a broker: those of groups, of transactions and of share groups. Each keeps its state in an internal
@@ -44,7 +46,11 @@ type Deps struct {
 	// CreateTopic creates a coordinator's topic. It returns nil if the topic exists or is being created.
 	CreateTopic    func(ctx context.Context, topic string) error
 	NextProducerID func(ctx context.Context) (int64, error)
-	Logger         func(name string) *slog.Logger
+	// FlushedTopics tells which topics have flush.messages=1. nil means that none has.
+	FlushedTopics txn.FlushedTopics
+	// RecordLosses stores reports about lost records. nil discards them.
+	RecordLosses func(context.Context, []replicastatus.Loss) error
+	Logger       func(name string) *slog.Logger
 }
 
 // Coordinator is one coordinator of a Set.
@@ -77,6 +83,7 @@ func New(d Deps) (*Set, error) {
 		}
 		s.all = append(s.all, Coordinator{k, service})
 	}
+	s.settler = newSettler(s, d)
 	d.Replicas.Subscribe(s.roleChanged)
 	return s, nil
 }
@@ -89,11 +96,13 @@ func (s *Set) Start(ctx context.Context) error {
 			return fmt.Errorf("the coordinator of %s: %w", c.Topic, err)
 		}
 	}
+	s.settler.start()
 	return nil
 }
 
 // Stop stops the coordinators, the last one first.
 func (s *Set) Stop(context.Context) error {
+	s.settler.stop()
 	s.ShareClient.Stop() // it is a client of the share coordinators, and so is not in s.all
 	stop(s.all)
 	return nil
@@ -135,6 +144,7 @@ func (s *Set) ByTopic(topic string) (Coordinator, bool) {
 
 // roleChanged passes a new role in a partition to the coordinator whose topic has that partition, if there is one.
 func (s *Set) roleChanged(e replica.RoleEvent) {
+	s.settler.roleChanged(e)
 	if c, ok := s.ByTopic(e.Partition.Topic); ok {
 		c.RoleChanged(coordinator.RoleChange{
 			Partition: e.Partition,

@@ -1,0 +1,100 @@
+package txn
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+)
+
+// A gap in the transaction log may hide later states of an id. Its state is then "outdated": the partitions may know later epochs and
+// later transactions. So that producer id is given up. It can begin and commit no transaction, and its producer gets a new id.
+// The partitions abort what it has left open (see inquiry.go).
+
+// syncAfterIdle bounds which ids a power failure can make outdated: the first record of an id after such a pause is synced. So an id
+// has lost nothing if it had been idle for longer before the gap.
+const syncAfterIdle = time.Minute
+
+// AddGap makes loader a coordinator.GapLoader.
+func (l *loader) AddGap(b record.Batch) {
+	gap := &record.OffsetGap{From: b.BaseOffset(), To: b.NextOffset()}
+	idleBeforeMS := l.newestMS - 2*syncAfterIdle.Milliseconds() // twice, because the clocks of two coordinators can differ
+	for id, v := range l.ids {
+		syncsNextRecord := v.is(durable) || v.state == Empty || v.updateMS < idleBeforeMS
+		if v.is(outdated) || syncsNextRecord && !b.MayHideSynced() {
+			l.beforeGap[id] = l.beforeGap[id] // adds the id, and keeps what an earlier gap has set
+			continue
+		}
+		l.ids[id] = v.giveUp()
+		l.beforeGap[id] = gap
+	}
+}
+
+// giveUp returns the state of an id that has become outdated. Markers of an open transaction could hit a later one, and so are not
+// written. The exception is a prepared transaction of version 2, whose markers name it by their epoch.
+func (v logValue) giveUp() logValue {
+	if v.state == Ongoing || v.state.prepared() && !v.version2 {
+		v = logValue{producerID: v.producerID, epoch: v.epoch, timeoutMS: v.timeoutMS, state: Empty, updateMS: v.updateMS, startMS: -1}
+	}
+	v.flags = outdated
+	return v
+}
+
+// reportOutdated reports the ids that a load has made outdated. A lost decision may have reached only some partitions, and nobody can
+// tell afterwards.
+func (c *Coordinator) reportOutdated(ctx context.Context, number int32, loaded coordinator.Loader[*transaction]) error {
+	l := loaded.(*loader)
+	var losses []replicastatus.Loss
+	for id, gap := range l.beforeGap {
+		if gap == nil {
+			continue
+		}
+		losses = append(losses, replicastatus.Loss{
+			Kind: replicastatus.LostTransactionPart, TransactionalID: id, ProducerID: l.ids[id].producerID,
+			Topic: protocol.TransactionStateTopic, Partition: number, From: gap.From, To: gap.To, Committed: gap.From,
+			Detail: "The coordinator may have lost the outcome of the last transactions.",
+		})
+	}
+	if len(losses) == 0 || c.recordLosses == nil {
+		return nil
+	}
+	return c.recordLosses(ctx, losses)
+}
+
+// isOutdatedFor reports whether a request comes from the present producer of an outdated id. A disk that loses synced records
+// can hide that the id is outdated, but then the producer's epoch shows it.
+func (t *transaction) isOutdatedFor(producerID int64, epoch int16) bool {
+	if producerID != t.producerID {
+		return false
+	}
+	return t.is(outdated) && epoch >= t.epoch || t.precedesGap && epoch > t.epoch && t.state != Ongoing
+}
+
+// handleOutdated handles a request of such a producer, other than InitProducerId.
+func (t *transaction) handleOutdated(now time.Time, r *request, fx *effects) {
+	switch {
+	case r.op == opAdd:
+		respond(fx, r, abortableError(r.version2))
+	case r.commit:
+		// The request may repeat one whose decision is lost, and whose markers are written. The producer must not conclude
+		// that its records are aborted, so the error is not an abortable one.
+		respond(fx, r, kerr.InvalidProducerEpoch)
+	case !r.version2: // the producer asks for a new id when its next transaction is refused, at the latest
+		respond(fx, r, nil)
+	case t.busy():
+		t.waitForTransition(now, r, fx)
+	case r.fetchedProducerID == NoProducerID:
+		fx.Do(action{needsProducerID: r})
+	default:
+		to := logValue{producerID: r.fetchedProducerID, timeoutMS: t.timeoutMS, state: CompleteAbort, startMS: now.UnixMilli()}
+		to.setVersion2(true)
+		pending := t.transitionTo(now, to, r, fx)
+		pending.previousProducerID = t.producerID
+		pending.previousEpoch = r.epoch
+	}
+}
