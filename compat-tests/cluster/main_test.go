@@ -28,6 +28,10 @@ func TestMain(m *testing.M) {
 		runFranzProgram(os.Args[1], os.Args[2])
 		return
 	}
+	if os.Getenv(goReadersProgram) != "" {
+		runGoReaders(os.Args[1], os.Args[2])
+		return
+	}
 	code := m.Run()
 	harness.StopShared()
 	os.Exit(code)

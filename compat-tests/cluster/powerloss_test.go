@@ -91,8 +91,17 @@ func TestPowerLossUnderKafka(t *testing.T) {
 	fresh := client(t, c.Addrs(), kgo.DisableIdempotentWrite())
 	produce(t, fresh, topic, int32(len(partitions)), 1)
 	for p, end := range ends(t, fresh, topic) {
-		if want := int64(slices.Max(partitions[p].left) + 1); end != want {
-			t.Errorf("partition %d ends at %d, want %d", p, end, want)
+		if ledByKafka := partitions[p].leader == 1; !ledByKafka && end <= records {
+			t.Errorf("partition %d ends at %d, so the new record has the offset of a lost one", p, end)
+		}
+	}
+	counts := map[int32]int{}
+	for _, r := range readTopic(t, c, topic, kgo.ReadUncommitted()) {
+		counts[r.Partition]++
+	}
+	for i, p := range partitions {
+		if got, want := counts[int32(i)], slices.Max(p.left)+1; got != want {
+			t.Errorf("partition %d has %d records, want %d", i, got, want)
 		}
 	}
 	for _, id := range []int{2, 3, 4} {

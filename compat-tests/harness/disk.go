@@ -98,6 +98,14 @@ func (d *Disk) freeze(how string) {
 	}
 }
 
+// Sync writes all files to the disk, as Linux does after half a minute.
+func (d *Disk) Sync() {
+	d.t.Helper()
+	if said, err := exec.Command("sync", "--file-system", d.Dir).CombinedOutput(); err != nil {
+		d.t.Fatalf("sync %s: %v: %s", d.Dir, err, said)
+	}
+}
+
 // LosePower drops all that has not reached the disk, and mounts the file system again. End the
 // processes that use it first.
 func (d *Disk) LosePower() {

@@ -78,7 +78,13 @@ type ZooKeeperServer struct {
 // its JVM. Others are lines of its configuration.
 func StartZooKeeper(t TB, options ...string) *ZooKeeperServer {
 	t.Helper()
-	z := &ZooKeeperServer{t: t, dir: t.TempDir(), port: FreePort(t)}
+	return StartZooKeeperIn(t, t.TempDir(), options...)
+}
+
+// StartZooKeeperIn is StartZooKeeper with a given directory for the data.
+func StartZooKeeperIn(t TB, dir string, options ...string) *ZooKeeperServer {
+	t.Helper()
+	z := &ZooKeeperServer{t: t, dir: dir, port: FreePort(t)}
 	for _, o := range options {
 		if strings.HasPrefix(o, "-") {
 			z.javaOpts += o + " "

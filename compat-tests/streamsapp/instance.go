@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -81,6 +82,14 @@ func (i *Instance) Start(app App) {
 func (i *Instance) Close() {
 	i.t.Helper()
 	i.must("close", nil, nil)
+}
+
+// WipeState removes the local state of a closed instance.
+func (i *Instance) WipeState() {
+	i.t.Helper()
+	if err := os.RemoveAll(i.dir); err != nil {
+		i.t.Fatal(err)
+	}
 }
 
 // AskForShutdown makes the instance ask for the shutdown of the whole application when it gets its next record.

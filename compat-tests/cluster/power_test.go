@@ -1,0 +1,268 @@
+package cluster
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+)
+
+// TestPowerFailures cuts the power of all brokers and of ZooKeeper under load. Each disk keeps a different part of what was not
+// synced. Hosts and clients return in any order, and some clients restart. Sometimes the power fails again during the recovery.
+// The clients are five groups, two queues, a producer, and four transactional producers. The producer also feeds a relay topic.
+// power_book_test.go has the rules.
+//
+// The test needs the right to mount file systems. CLUSTER_FAULTS is the number of failures (default 2). CLUSTER_SEED repeats
+// the random choices.
+func TestPowerFailures(t *testing.T) {
+	failures := harness.FromEnvironment(t, "CLUSTER_FAULTS", 2)
+	seed := harness.FromEnvironment(t, "CLUSTER_SEED", int(rand.Int32()))
+	t.Logf("CLUSTER_SEED=%d", seed)
+	for name, brokers := range map[string]int{"one broker": 1, "three brokers": 3} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := startPowerWorld(t, brokers, rand.New(rand.NewPCG(uint64(seed), uint64(brokers))))
+			w.check()
+			w.site.sync() // the groups must keep their first offsets
+			for n := 1; n <= failures && !t.Failed(); n++ {
+				t.Logf("%s failure %d of %d", time.Now().Format("15:04:05.000"), n, failures)
+				w.fail()
+				if w.random.IntN(5) == 0 {
+					w.counts["further failures during a recovery"]++
+					w.fail()
+				}
+				w.site.awaitReady()
+				w.check()
+			}
+			w.logCounts()
+			if failures >= 10 && len(w.book.lost) == 0 {
+				t.Error("no record was lost, so the test shows nothing")
+			}
+		})
+	}
+}
+
+// The topics of TestPowerFailures.
+const (
+	eventsTopic    = "events"
+	paymentsTopic  = "payments" // for transactions
+	syncedTopic    = "synced"   // for transactions, with flush.messages=1
+	originalsTopic = "originals"
+	copiesTopic    = "copies" // the target of the relay topic "originals"
+
+	powerPartitions = 2
+)
+
+type powerWorld struct {
+	t       *testing.T
+	random  *rand.Rand
+	site    *poweredSite
+	book    *powerBook
+	writers []*powerWriter
+	readers *readers
+	counts  map[string]int
+}
+
+func startPowerWorld(t *testing.T, brokers int, random *rand.Rand) *powerWorld {
+	// A failure can take the record with which a member has left. Its successor then waits for the end of that session.
+	site := startPoweredSite(t, brokers, "group.min.session.timeout.ms=1000", fmt.Sprint("group.share.session.timeout.ms=", quickSession.Milliseconds()))
+	addrs := site.cluster.Addrs()
+	w := &powerWorld{t: t, random: random, site: site, book: newPowerBook(), readers: startReaders(t, addrs), counts: map[string]int{}}
+	createTopic := func(topic string, settings ...string) {
+		var replicas [][]int32
+		for range powerPartitions {
+			var ids []int32
+			for _, i := range random.Perm(brokers) {
+				ids = append(ids, int32(i+1))
+			}
+			replicas = append(replicas, ids)
+		}
+		createAssigned(t, w.readers.admin, topic, replicas, settings...)
+	}
+	createTopic(eventsTopic)
+	createTopic(paymentsTopic)
+	createTopic(syncedTopic, "flush.messages=1")
+	createTopic(copiesTopic)
+	createTopic("failed")
+	createTopic(originalsTopic, ".enable=true", ".failed.topic=failed", ".route."+copiesTopic+"=#")
+
+	for _, name := range []string{"java", "franz", "librdkafka", "sarama", "kcat"} {
+		w.readers.add(&reader{group: name, client: name, topics: []string{eventsTopic, paymentsTopic, syncedTopic}, quick: true}, powerPartitions)
+	}
+	for _, name := range []string{"java-queue", "franz-queue"} {
+		w.readers.add(&reader{group: name, client: name, topics: []string{eventsTopic}, quick: true}, powerPartitions)
+	}
+	w.readers.start(w.readers.all...)
+	w.writers = newPowerWriters(t, addrs, w.book, random)
+	for _, writer := range w.writers {
+		writer.start()
+	}
+	return w
+}
+
+// fail causes one power failure, and starts everything again. The brokers need not be ready when it returns.
+func (w *powerWorld) fail() {
+	var steps []func()
+	// A reader could not leave its group while the brokers are away. So those that restart stop before the failure.
+	if w.book.isChecked() {
+		restarted := slices.DeleteFunc(slices.Clone(w.readers.all), func(r *reader) bool {
+			return w.random.IntN(3) > 0 || r.client == "kcat" // after SIGTERM, kcat commits what it gets without printing it
+		})
+		w.readers.stop(restarted...)
+		for _, r := range restarted {
+			steps = append(steps, func() { w.readers.start(r) })
+		}
+	}
+	w.site.writeBack(w.random, time.Duration(200+w.random.IntN(600))*time.Millisecond)
+	w.site.cutPower()
+	w.book.noteFailure()
+
+	w.readers.pause()
+	for _, name := range slices.Sorted(maps.Keys(w.readers.programs)) {
+		steps = append(steps, w.readers.programs[name].Resume)
+	}
+	for _, writer := range w.writers {
+		if w.random.IntN(2) == 0 {
+			writer.stop()
+			steps = append(steps, writer.start)
+		}
+	}
+	// Brokers take longer to start than clients. So half of the clients wait for them, to get every order.
+	early := w.site.boots()
+	var late []func()
+	for _, step := range steps {
+		if w.random.IntN(2) == 0 {
+			early = append(early, step)
+		} else {
+			late = append(late, step)
+		}
+	}
+	w.inAnyOrder(early)
+	if w.random.IntN(4) > 0 {
+		w.site.awaitReady()
+	}
+	w.inAnyOrder(late)
+}
+
+func (w *powerWorld) inAnyOrder(steps []func()) {
+	for _, i := range w.random.Perm(len(steps)) {
+		time.Sleep(time.Duration(w.random.IntN(80)) * time.Millisecond)
+		steps[i]()
+	}
+}
+
+// powerPatience limits each wait for a recovery. It is shorter than the timeout of a transaction, so no transaction may wait for that.
+const powerPatience = 50 * time.Second
+
+// check waits until all clients work again, and applies the rules. The load goes on meanwhile.
+func (w *powerWorld) check() {
+	t := w.t
+	upTo(powerPatience).UntilNil(t, "all producers go on", func() error {
+		require(t, "a producer stays fenced", w.book.checkFencing())
+		return w.book.checkProgress(w.writers)
+	})
+	sent := w.book.snapshot()
+	logs := w.readLogs(sent)
+	reports := w.takeReports()
+	w.complain(w.book.judge(sent, logs, reports))
+
+	for _, r := range w.readers.all {
+		upTo(powerPatience).UntilNil(t, r.group+" has all records", func() error {
+			w.readers.readJournal()
+			return logs.checkDelivered(r)
+		})
+		w.complain(w.book.checkCommitted(r.group, r.got))
+		r.got = nil
+	}
+	w.counts["reports"] += len(reports)
+}
+
+func (w *powerWorld) complain(wrong []string) {
+	w.t.Helper()
+	for _, text := range wrong[:min(len(wrong), 20)] {
+		w.t.Error(text)
+	}
+}
+
+// readLogs reads all topics from their beginnings, until it has what was acknowledged since the last failure, and the relay's copies.
+func (w *powerWorld) readLogs(sent powerSnapshot) *powerLogs {
+	consumer := client(w.t, w.site.cluster.Addrs(), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond),
+		kgo.ConsumeTopics(eventsTopic, paymentsTopic, syncedTopic, originalsTopic, copiesTopic))
+	defer consumer.Close()
+	logs := newPowerLogs()
+	readUntil := func(what string, check func() error) {
+		ctx := within(w.t, powerPatience)
+		for err := check(); err != nil; err = check() {
+			if ctx.Err() != nil {
+				w.t.Errorf("not within %v: %s: %v", powerPatience, what, err)
+				return
+			}
+			consumer.PollFetches(ctx).EachRecord(logs.add)
+		}
+	}
+	readUntil("all that was acknowledged after the failure can be read", func() error { return logs.checkHasLatest(sent) })
+	originals := maps.Clone(logs.counts[originalsTopic])
+	readUntil("each original has a copy", func() error { return logs.checkCopied(originals) })
+	return logs
+}
+
+// lossReport is a row of "gracchus cluster losses".
+type lossReport struct {
+	Kind, Topic, TransactionalID string
+	Partition                    int32
+	From, To                     int64
+}
+
+// takeReports does what an operator does: if doctor warns of losses, it lists them. Then it acknowledges them, so that they
+// cannot excuse a later loss.
+func (w *powerWorld) takeReports() []lossReport {
+	type problem struct{ Check string }
+	var diagnosis struct{ Problems []problem }
+	w.runJSON(&diagnosis, "doctor")
+	warnsOf := func(check string) bool { return slices.Contains(diagnosis.Problems, problem{check}) }
+	if warnsOf("offset-beyond-end") {
+		w.t.Error("doctor finds a group whose offset is beyond the end of a log")
+	}
+	if !warnsOf("lost-records") && !warnsOf("incomplete-transaction") {
+		return nil
+	}
+	var list struct {
+		ID     string
+		Losses []lossReport
+	}
+	upTo(powerPatience).UntilNil(w.t, "the losses are acknowledged", func() error {
+		w.runJSON(&list, "cluster", "losses")
+		// This fails if a further report has arrived.
+		if said, err := runCommand(w.t, w.site.cluster.Member(1), "cluster", "losses", "--acknowledge", list.ID); err != nil {
+			return fmt.Errorf("%w: %s", err, said)
+		}
+		return nil
+	})
+	return list.Losses
+}
+
+func (w *powerWorld) runJSON(result any, args ...string) {
+	w.t.Helper()
+	args = append(args, "--json", "--bootstrap-server", strings.Join(w.site.cluster.Addrs(), ","))
+	said, err := exec.CommandContext(within(w.t, time.Minute), harness.Binary(w.t), args...).Output()
+	if len(said) == 0 { // with findings, doctor has an exit code too
+		require(w.t, args, err)
+	}
+	require(w.t, args, json.Unmarshal(said, result))
+}
+
+func (w *powerWorld) logCounts() {
+	maps.Copy(w.counts, w.book.counts())
+	for _, what := range slices.Sorted(maps.Keys(w.counts)) {
+		w.t.Logf("%7d %s", w.counts[what], what)
+	}
+}
