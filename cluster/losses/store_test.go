@@ -2,11 +2,14 @@ package losses
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -250,5 +253,25 @@ func TestCounterFollowsOtherBrokersAcrossSessions(t *testing.T) {
 		expect(count{reports: 3, certain: 1, possible: 2})
 		must(t, writer.Acknowledge(t.Context(), writer.list()))
 		expect(count{})
+	})
+}
+
+func TestRecordEndsWithoutZooKeeper(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := zkmetatest.Embedded(t)
+		var isAway atomic.Bool
+		b := connect(t, &zkmetatest.Server{Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			if isAway.Load() {
+				return nil, errors.New("no route")
+			}
+			return server.Dial(ctx, address)
+		}})
+		isAway.Store(true)
+		b.session.ChangeServer()
+		synctest.Wait()
+		began := time.Now()
+		if err := b.Record(t.Context(), lossesOf("t", 100)); err == nil || time.Since(began) > timeout {
+			t.Fatalf("Record has returned %v after %v", err, time.Since(began))
+		}
 	})
 }
