@@ -6,6 +6,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/mirror"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
 // newMirrors builds the manager of mirrors, which copy topics from other clusters. The manager tracks at once which partitions this
@@ -60,4 +61,13 @@ func (p *parts) startMirrors(context.Context) error {
 // the cluster had handed out before its first mirror are below it. A producer with such an id may share it with one in copied batches.
 func oldProducerIDLimit(settings *config.Settings) func() int64 {
 	return func() int64 { return mirrorconfig.OldProducerIDBound(settings.Broker().Mirrors) }
+}
+
+// storeLostTails is replica.Config.StoreLostTails. Elections can need it before the mirrors have started.
+func (p *parts) storeLostTails(ctx context.Context, losses []replicastatus.Loss) error {
+	if err := mirror.StoreLostTails(ctx, p.zk.Configs, losses); err != nil {
+		return err
+	}
+	p.configs.Watcher().CatchUp(ctx)
+	return nil
 }

@@ -104,6 +104,7 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 		Throttles:          throttles,
 		MoveRate:           moveRate,
 		RecordLosses:       p.losses.Record,
+		StoreLostTails:     p.storeLostTails,
 		ResendRoles:        p.dirFailures.RequestRoles,
 		Logger:             p.levels.Logger(replicaLogger),
 	}), p.store, p.view)

@@ -1,6 +1,10 @@
 package config
 
-import "time"
+import (
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+)
 
 // TimestampType says what a record's timestamp means.
 type TimestampType int8
@@ -79,6 +83,8 @@ type Topic struct {
 	Mirror, MirrorState string
 	MirrorCreatedMS     int64            // when the mirror created the topic, in ms since 1970; 0 if the topic existed before
 	MirrorStopped       map[int32]string // by partition: why it cannot be copied further, such as "diverged"
+	// MirrorLost has the partitions that have lost their last records here, and copy them again.
+	MirrorLost map[int32]mirrorconfig.LostTail
 }
 
 // Milliseconds converts a time of a Topic to a duration. 2⁶³−1 and other times that a duration

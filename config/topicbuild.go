@@ -117,6 +117,7 @@ func topicFrom(broker values, mirrors, overrides map[string]string) *Topic {
 	t.MirrorState = overrides[mirrorconfig.TopicState]
 	t.MirrorCreatedMS = mirrorconfig.Created(overrides)
 	t.MirrorStopped = mirrorconfig.Stopped(overrides)
+	t.MirrorLost = mirrorconfig.LostTails(overrides)
 	// A topic that is a mirror's copy does not apply retention itself, unless the mirror gives it a retention of its own.
 	if !mirrorconfig.TopicOf(overrides).AppliesRetention(mirrors) {
 		t.RetentionMS = -1

@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
 
 // copyEnding ends the copy of one mirrored partition that this broker leads. That is needed before the topic takes writes: for good
@@ -33,7 +34,8 @@ type endCopyResult struct {
 // retryWaits are the pauses between the attempts to end a copy, or to prepare a truncation.
 var retryWaits = backoff.Policy{First: 100 * time.Millisecond, Max: 5 * time.Second}
 
-// run aborts the transactions that are still open. Before a promotion or a drill, it also makes the log durable.
+// run skips the offsets of lost records that were not copied again, and aborts the transactions that are still open. Before
+// a promotion or a drill, it also makes the log durable.
 // It retries until it succeeds or ctx ends. slots is a semaphore that limits how many partitions do this at a time.
 func (e *copyEnding) run(ctx context.Context, slots chan struct{}, logger *slog.Logger) {
 	name := e.leadership.Partition().TopicPartition().String()
@@ -45,7 +47,11 @@ func (e *copyEnding) run(ctx context.Context, slots chan struct{}, logger *slog.
 		if err := async.Acquire(ctx, slots); err != nil {
 			return
 		}
-		aborted, err := e.leadership.EndMirror()
+		var aborted []producerstate.Producer
+		err := e.leadership.GiveUpLostTail(ctx)
+		if err == nil {
+			aborted, err = e.leadership.EndMirror()
+		}
 		if err == nil {
 			err = e.syncBeforeWrites()
 		}

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
@@ -130,6 +131,11 @@ func (l *leader) report() (s mirrorstatus.Partition, mirror string) {
 		if l.drill != nil && state.InDrill() {
 			l.drill.describe(&s, time.Now())
 		}
+	}
+	// In the state Starting, the offsets of groups do not follow, which would set them back to the end of the log.
+	if _, lacks := l.leadership.LostTail(); lacks && s.State == mirrorstatus.Following {
+		s.State = mirrorstatus.Starting
+		s.Reason = cmp.Or(s.Reason, "the leader copies the records again that this cluster may have lost")
 	}
 	s.Partition = p.TopicPartition().Partition
 	s.Start = log.StartOffset()

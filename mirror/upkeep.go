@@ -13,13 +13,14 @@ import (
 // upkeepInterval is the time between two passes of upkeep.
 const upkeepInterval = 2 * time.Second
 
-// upkeep runs two periodic jobs for the mirror's partitions that this broker leads, until ctx ends.
+// upkeep runs three periodic jobs for the mirror's partitions that this broker leads, until ctx ends.
 //
 //   - It stores in a topic's settings which partitions can no longer be copied from the source cluster, so that the next leader
 //     knows it too. Such a partition is "diverged" (it has records that the source lacks) or "stale" (it has missed tombstones
 //     or transaction markers).
 //   - It reloads the settings of topics in a transitional state: "stopping" (the leaders end the copy) or "discarding" (they
 //     truncate their logs). The controller may have ended that state, and died before it notified the brokers.
+//   - It notes which partitions have copied their lost records again (lost_tails.go).
 func (m *Manager) upkeep(ctx context.Context, mirror string, c *copier.Copier, logger *slog.Logger) {
 	limit := loglimit.Limit{Max: 1}
 	// A pass is skipped if no event has happened since the last pass that found no work.
@@ -40,7 +41,11 @@ func (m *Manager) upkeep(ctx context.Context, mirror string, c *copier.Copier, l
 			continue
 		}
 		transitional, newStopReasons := m.upkeepWork(mirror)
-		if len(transitional)+len(newStopReasons) == 0 {
+		hasLostTails, err := m.removeLostTails(ctx, mirror)
+		if err != nil && ctx.Err() == nil && limit.Allow() {
+			logger.Warn("cannot store which partitions have their lost records again; it will be tried again", "err", err)
+		}
+		if len(transitional)+len(newStopReasons) == 0 && !hasLostTails {
 			eventsAtIdlePass = events
 		}
 		for topic := range transitional {

@@ -55,7 +55,10 @@ type Config struct {
 	Restore      RestoreGuard // protects logs after the metadata was restored from a backup; optional
 	// RecordLosses durably stores reports about lost records. It may block, and may get the same loss again. Optional.
 	RecordLosses func(context.Context, []replicastatus.Loss) error
-	Logger       *slog.Logger // nil discards all messages
+	// StoreLostTails takes the place of RecordLosses for partitions that a mirror copies again. It lists them in the setting
+	// mirrorconfig.TopicLost, and gives the logs time to get that. Only a broker with mirrors needs it.
+	StoreLostTails func(context.Context, []replicastatus.Loss) error
+	Logger         *slog.Logger // nil discards all messages
 }
 
 func (cfg *Config) setDefaults() {
@@ -63,6 +66,9 @@ func (cfg *Config) setDefaults() {
 	cfg.Sizes = cfg.Sizes.withDefaults()
 	if cfg.MoveRate == nil {
 		cfg.MoveRate = unlimited()
+	}
+	if cfg.StoreLostTails == nil {
+		cfg.StoreLostTails = func(context.Context, []replicastatus.Loss) error { return nil }
 	}
 	if cfg.RecordLosses == nil {
 		cfg.RecordLosses = func(context.Context, []replicastatus.Loss) error { return nil }

@@ -7,7 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
-	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -33,22 +32,22 @@ func (e *elections) decide(
 		case d.State.Leader != e.shared.broker: // another replica is the better leader
 			s := succession{partition: p, elected: state, decision: d, logs: facts.Logs}
 			if !election.KnowsGap(facts, d.State.Leader) {
-				s.gapEnd = gapAfter(d, facts, r.log).To
+				s.gapEnd = gapAfter(d, facts).To
 			}
 			successions = append(successions, s)
 		case state.hasProposed: // this broker could lead, but has already proposed another replica to the controller
 			e.decline(p, r)
 		default:
 			e.warnIfReplicasAbsent(p, d)
-			accepted = append(accepted, acceptance{partition: p, role: r, confirmed: d.Confirmed, gap: gapAfter(d, facts, r.log)})
+			accepted = append(accepted, acceptance{partition: p, role: r, confirmed: d.Confirmed, gap: gapAfter(d, facts)})
 		}
 	}
 	return accepted, waiting, successions
 }
 
-// gapAfter returns the gap that the leader of a decision must append. log is this broker's replica.
-func gapAfter(d election.Decision, facts election.Partition, log *commitlog.Log) election.Gap {
-	if d.Confirmed || !takesGap(log) {
+// gapAfter returns the gap that the leader of a decision must append.
+func gapAfter(d election.Decision, facts election.Partition) election.Gap {
+	if d.Confirmed {
 		return election.Gap{}
 	}
 	return election.FindGap(facts, d.State.Leader)
@@ -107,18 +106,22 @@ func (e *elections) becomeLeader(a acceptance) bool {
 		if current != elected {
 			return nil, nil // keep the newer role
 		}
-		if a.gap.Exists() {
+		if a.gap.Exists() && a.remedy == appendNow {
 			if err := e.appendGap(a); err != nil {
 				return nil, err // the election stays pending, unless the log directory has failed
 			}
 		}
-		if a.confirmed || a.gap.Exists() {
+		leaderRole := *elected // a copy, because roles are immutable
+		switch {
+		case a.gap.Exists() && a.remedy == appendLater:
+			elected.log.Tier.MarkShort()
+			leaderRole.laterGap = a.gap
+		case a.confirmed || a.gap.Exists():
 			e.shared.doubts.clear(elected.log)
-		} else {
+		default:
 			e.shared.doubts.acceptAsLeader(elected.log, e.logger) // also ends the doubt, but logs what is lost
 		}
 		change := elected.pendingElection // the controller's RoleChange
-		leaderRole := *elected            // a copy, because roles are immutable
 		leaderRole.pendingElection = nil
 		leaderRole.pendingGap = nil
 		return leaderRole.lead(elected, change, e.logger)

@@ -38,8 +38,7 @@ type elections struct {
 	table           *table  // the partitions on this broker
 	events          *events // notifies the subscribers of role changes
 	peers           Peers
-	askForRoles     func() // asks the controller to send all roles of this broker again
-	recordLosses    func(context.Context, []replicastatus.Loss) error
+	askForRoles     func()        // asks the controller to send all roles of this broker again
 	waitLimit       time.Duration // gracchus.leader.election.wait.ms
 	logger          *slog.Logger
 	waits           waits          // the partitions that were waiting after the last round
@@ -77,7 +76,6 @@ func newElections(cfg Config, s *shared, table *table, events *events) *election
 		events:        events,
 		peers:         cfg.Peers,
 		askForRoles:   cfg.ResendRoles,
-		recordLosses:  cfg.RecordLosses,
 		waitLimit:     cfg.Replication.ElectionWait,
 		logger:        cfg.Logger,
 		waits:         waits{logger: cfg.Logger},

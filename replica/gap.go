@@ -12,6 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/cluster/logend"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -44,16 +45,10 @@ func newPendingGap(gap election.Gap) *pendingGap {
 	return &pendingGap{Gap: gap, tried: tried, markTried: sync.OnceFunc(func() { close(tried) })}
 }
 
-// takesGap reports whether this cluster hands out the next offsets of a log. A mirror gets them from its source, and a tiered log
-// whose end is unknown must first continue after its remote records.
-func takesGap(log *commitlog.Log) bool {
-	return !log.MirrorState().ExpectsSource() && !log.Tier.EndUnknown()
-}
-
 // gapWithoutAsking returns the gap of an election in which this broker asks no other replica: the partition has none, or
 // the election was unclean.
 func (e *elections) gapWithoutAsking(log *commitlog.Log, c *RoleChange, current *role) election.Gap {
-	if e == nil || !takesGap(log) {
+	if e == nil {
 		return election.Gap{}
 	}
 	// A broker that was cut off can still take itself for the leader, although another one has led in the epochs between.
@@ -78,6 +73,30 @@ type acceptance struct {
 	// confirmed means that an intact replica has shown that the log lacks no committed record.
 	confirmed bool
 	gap       election.Gap
+	remedy    remedy // set by leadAll, because the topic's state can change between the steps
+}
+
+// remedy is what a leader does about the offsets of a gap.
+type remedy int
+
+const (
+	appendNow remedy = iota
+	// copyAgain is for a mirror's topic, which gets the same offsets from its source again (mirror_lost.go).
+	copyAgain
+	// appendLater is for a tiered log whose lost records may be in remote storage (unknown_end.go). It stays in doubt meanwhile.
+	appendLater
+)
+
+func (s *shared) remedyFor(log *commitlog.Log) remedy {
+	switch {
+	case log.Tier.EndUnknown():
+		return appendLater
+	case log.MirrorState().ExpectsSource():
+		return copyAgain
+	case log.Tier.Enabled() && s.remoteReader != nil && !log.Metadata.TopicID().IsZero(): // the broker tiers this log
+		return appendLater
+	}
+	return appendNow
 }
 
 func (a acceptance) loss(now time.Time) replicastatus.Loss {
@@ -107,7 +126,10 @@ func (e *elections) leadWithoutAsking(ctx context.Context, pending map[*Partitio
 
 // leadAll leads the partitions. If their losses cannot be recorded, those with a gap stay pending until a later round.
 func (e *elections) leadAll(ctx context.Context, accepted []acceptance) {
-	if err := e.recordLossesOf(ctx, accepted); err != nil {
+	for i := range accepted {
+		accepted[i].remedy = e.shared.remedyFor(accepted[i].role.log)
+	}
+	if err := e.shared.recordLossesOf(ctx, accepted); err != nil {
 		if ctx.Err() == nil && e.errorLogLimit.Allow() {
 			e.logger.Error("cannot record that partitions may have lost records; they get a leader when that succeeds", "err", err)
 		}
@@ -121,18 +143,35 @@ func (e *elections) leadAll(ctx context.Context, accepted []acceptance) {
 }
 
 // recordLossesOf is step 1.
-func (e *elections) recordLossesOf(ctx context.Context, accepted []acceptance) error {
+func (s *shared) recordLossesOf(ctx context.Context, accepted []acceptance) error {
 	var losses []replicastatus.Loss
+	var mirrored []acceptance
+	limits := map[protocol.TopicPartition]int64{}
 	now := time.Now()
 	for _, a := range accepted {
-		if a.gap.Exists() {
+		switch {
+		case !a.gap.Exists():
+		case a.remedy == appendNow:
 			losses = append(losses, a.loss(now))
+		case a.remedy == copyAgain:
+			mirrored = append(mirrored, a)
+		case a.gap.IsGuess: // the guess must count from the end of the remote records
+			limits[a.partition.tp] = replicastatus.NoLimit
+		default:
+			limits[a.partition.tp] = a.gap.To
 		}
 	}
-	if len(losses) == 0 {
-		return nil
+	if len(limits) > 0 {
+		if err := s.doubts.store.Doubts.RaiseLimits(limits); err != nil {
+			return err
+		}
 	}
-	return e.recordLosses(ctx, losses)
+	if len(losses) > 0 {
+		if err := s.recordLosses(ctx, losses); err != nil {
+			return err
+		}
+	}
+	return s.storeLostTailsOf(ctx, mirrored)
 }
 
 // gapWorkers is how many gaps are appended at a time. Each mostly waits for an fsync, and the file system combines those.

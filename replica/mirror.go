@@ -63,6 +63,44 @@ func (l Leadership) AppendMirrored(batches []byte) error {
 	})
 }
 
+// SkipMirrored appends a gap up to an offset, with a leader epoch of the source.
+func (l Leadership) SkipMirrored(offset int64, sourceEpoch int32) error {
+	return l.changeWhileMirroring(func(r *role) error { return r.skipTo(offset, sourceEpoch) })
+}
+
+// AbortMirrored aborts the open transactions that begin at the offset from or later. The source has lost them, so their markers
+// may never come. The markers need offsets below limit. If there are too few, it appends nothing, and returns false.
+func (l Leadership) AbortMirrored(from, limit int64) (fits bool, err error) {
+	err = l.changeWhileMirroring(func(r *role) error {
+		first := r.log.EndOffset()
+		// The markers continue the last epoch. So if a crash leaves only some of them, the log still ends in records that the
+		// source has lost, and the mirror calls this method again.
+		epoch := r.log.Metadata.EpochAt(first - 1)
+		var markers []byte
+		next := first
+		for _, producer := range r.log.Producers.All() {
+			if producer.TxnFirstOffset < from {
+				continue
+			}
+			marker := abortMarker(producer)
+			marker.SetBaseOffset(next)
+			marker.SetLeaderEpoch(epoch)
+			markers = append(markers, marker...)
+			next++
+		}
+		fits = next <= limit
+		if !fits || next == first {
+			return nil
+		}
+		if _, err := r.log.AppendAsFollower(markers, r.leaderEpoch); err != nil {
+			return err
+		}
+		r.followers.appended(first)
+		return l.partition.flush(r, r.log.Config(), next, AcksAll)
+	})
+	return fits, err
+}
+
 // RestartMirrored empties the log, which then begins at a higher offset.
 func (l Leadership) RestartMirrored(offset int64) error {
 	return l.changeWhileMirroring(func(r *role) error { return r.log.TruncateFullyAndStartAt(offset) })
@@ -76,12 +114,15 @@ func (l Leadership) FollowLogStart(offset int64) error {
 // EndMirror ends the copy. It adds this leader's epoch to the log, which so far has the source's epochs. To clients and followers,
 // that looks like an ordinary change of leaders. EndMirror also aborts the copied transactions that are open, and returns their producers.
 //
-// Call it when the topic has stopped following. It may be repeated, also by later leaders.
+// Call it when the topic has stopped following, and after GiveUpLostTail. It may be repeated, also by later leaders.
 func (l Leadership) EndMirror() (aborted []producerstate.Producer, err error) {
 	state := &l.partition.roleState
 	err = l.changeLog(&state.logMu, func(r *role) error {
 		if r.log.MirrorState().ExpectsSource() {
 			return errors.New("the topic follows its source again")
+		}
+		if _, lacks := lostTail(r.log); lacks {
+			return errors.New("the log has yet to skip the offsets of lost records")
 		}
 		if err := r.log.Metadata.AssignLeaderEpoch(r.leaderEpoch); err != nil {
 			return err
@@ -104,16 +145,19 @@ func (l Leadership) EndMirror() (aborted []producerstate.Producer, err error) {
 
 // abortTransaction appends an abort marker for a producer's open transaction.
 func (r *role) abortTransaction(producer producerstate.Producer) error {
-	const commit = false
-	coordinatorEpoch := max(producer.CoordinatorEpoch, 0) // it is negative if the producer has had no marker yet
-	marker := record.EndTxnMarker(producer.ID, producer.Epoch, coordinatorEpoch, commit, time.Now().UnixMilli())
 	// With this priority, the marker may use the reserved space of a full disk.
-	info, err := r.log.WithPriority(commitlog.Unblocking).AppendAsLeader(marker, r.leaderEpoch, record.Coordinator)
+	info, err := r.log.WithPriority(commitlog.Unblocking).AppendAsLeader(abortMarker(producer), r.leaderEpoch, record.Coordinator)
 	if err != nil {
 		return fmt.Errorf("abort the transaction of producer %d: %w", producer.ID, err)
 	}
 	r.followers.appended(info.FirstOffset)
 	return nil
+}
+
+func abortMarker(producer producerstate.Producer) record.Batch {
+	const commit = false
+	coordinatorEpoch := max(producer.CoordinatorEpoch, 0) // it is negative if the producer has had no marker yet
+	return record.EndTxnMarker(producer.ID, producer.Epoch, coordinatorEpoch, commit, time.Now().UnixMilli())
 }
 
 // changeWhileMirroring makes a change after BeginMirror, while the topic follows its source.

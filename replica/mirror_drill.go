@@ -12,7 +12,7 @@ import (
 // EndOffsetBeforeDrill returns the log's end offset without the records of the drill. It changes nothing: the log is truncated to that
 // offset later, when the drill ends. Call it after EndMirror, and before the first write of the drill.
 //
-// Usually the result is the end of the copied records, so that the abort markers of EndMirror are removed, too. But a
+// Usually the result is the end of the copied records, so that the abort markers and any gap are removed, too. But a
 // log can also have records that were written in this cluster before the drill, after the copied ones. These must stay, so
 // the result is then the log end offset.
 func (l Leadership) EndOffsetBeforeDrill() (int64, error) {
@@ -35,11 +35,11 @@ func (l Leadership) EndOffsetBeforeDrill() (int64, error) {
 	return copiedEnd, nil
 }
 
-// hasOnlyMarkers reports whether all batches between two offsets are control batches.
+// hasOnlyMarkers reports whether all batches between two offsets are control batches or gaps.
 func hasOnlyMarkers(log *commitlog.Log, from, to int64) (bool, error) {
 	for from < to {
 		header, err := log.Reader.HeaderAt(from, to)
-		if err != nil || header == nil || header.Magic() < 2 || !header.IsControl() {
+		if err != nil || header == nil || header.Magic() < 2 || !(header.IsControl() || header.IsGap()) {
 			return false, err
 		}
 		from = header.LastOffset() + 1

@@ -37,11 +37,12 @@ func (s *roleState) fencedError() error {
 
 // refuseIfCopying returns an error while only a mirror may append.
 func (s *roleState) refuseIfCopying(log *commitlog.Log) error {
+	_, lacksTail := lostTail(log)
 	switch state := log.MirrorState(); {
 	case state.IsCopy() && !state.TakesWrites(): // a copy takes writes only in a drill
 		return apierror.New(kerr.PolicyViolation, "The topic '%s' follows another cluster through the mirror '%s'. "+
 			"Write there, or switch with gracchus mirror promote.", s.tp.Topic, log.Config().Mirror)
-	case s.mirroring.Load(): // the state allows writes already, but EndMirror has not run yet; this error makes clients retry
+	case s.mirroring.Load(), lacksTail: // the state allows writes already, but EndMirror has not run yet; this error makes clients retry
 		return fmt.Errorf("%v is about to end its copy of another cluster: %w", s.tp, kerr.NotLeaderForPartition)
 	}
 	return nil

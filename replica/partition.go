@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
@@ -56,6 +58,9 @@ type shared struct {
 	appendChecks     []AppendCheck     // run for each batch of a client
 	remoteReader     RemoteReader      // nil without tiering
 	stopping         atomic.Bool       // the broker is about to hand over all its leaderships
+
+	// These are Config.RecordLosses and Config.StoreLostTails.
+	recordLosses, storeLostTails func(context.Context, []replicastatus.Loss) error
 
 	// Statistics since the start of the broker.
 	topics                      topics

@@ -88,6 +88,9 @@ func (p *Partition) checkReadEpoch(r *role, req *ReadRequest) error {
 // before req.Offset here.
 func (p *Partition) compareHistories(r *role, req ReadRequest, logStart int64) (Divergence, error) {
 	epoch, end := r.endOfEpoch(req.LastFetchedEpoch)
+	if !req.fromFollower() {
+		epoch, end = p.EpochEndForClient(req.LastFetchedEpoch, epoch, end)
+	}
 	if epoch < 0 || end < 0 {
 		return Divergence{}, fmt.Errorf("%v: the end offset of epoch %d is unknown: %w", p.tp, req.LastFetchedEpoch, kerr.OffsetOutOfRange)
 	}
@@ -174,6 +177,9 @@ func (p *Partition) handleFailedRead(log *commitlog.Log, req *ReadRequest, resul
 		return p.Tiered(log).completeRead(req, result)
 	}
 	if req.Offset > result.LogEnd {
+		if waitErr := p.CheckPastEnd(log, req.Offset); waitErr != nil && !req.fromFollower() {
+			return noReadResult, waitErr
+		}
 		err = fmt.Errorf("%w: %w", ErrPastEnd, err)
 	}
 	return noReadResult, p.readError(err)

@@ -92,6 +92,8 @@ func newShared(cfg Config, store *storage.Store, view *cluster.View) *shared {
 		guards:         guards{restore: cfg.Restore, lacksTiering: cfg.LacksTiering},
 		remoteReader:   cfg.RemoteReader,
 		producers:      cfg.Producers,
+		recordLosses:   cfg.RecordLosses,
+		storeLostTails: cfg.StoreLostTails,
 		isrLog:         isrLog{logger: cfg.Logger},
 	}
 }

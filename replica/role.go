@@ -3,6 +3,7 @@ package replica
 import (
 	"sync/atomic"
 
+	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
@@ -49,6 +50,8 @@ type role struct {
 	// leadingSince is the leader epoch since which this broker has led without a break. Everything that it has appended
 	// since then is still in its log. leadingSince ≤ leaderEpoch.
 	leadingSince int32
+	// laterGap is the gap that the election has left to Leadership.ContinueLog, if any.
+	laterGap election.Gap
 	// epochStart is where the log ended when this leader epoch began. The high watermark is below it until the ISR has fetched.
 	epochStart  int64
 	isr         []int32 // the last ISR from the controller; includes this broker

@@ -1,21 +1,27 @@
 package replica
 
 import (
+	"context"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
 
 // A replica that has lost its tiered log gets a new, empty one. Remote storage still has the old records, so the new log must
 // not use their offsets again. The replica therefore serves nobody until it knows where the partition ends
 // (commitlog.Tier.EndUnknown). A follower learns that from its leader, and a leader from remote storage.
+//
+// The same holds for the leader of a tiered log that needs a gap, because remote storage may have the records that it lacks.
 
 // unknownEndError returns the error for requests to such a replica. Its code makes clients retry any kind of request.
 func unknownEndError(tp protocol.TopicPartition) error {
-	return fmt.Errorf("%v has a new log here, which must first continue after the records in tiered storage: %w",
+	return fmt.Errorf("%v lacks records here, and must first continue after those in tiered storage: %w",
 		tp, kerr.NotLeaderForPartition)
 }
 
@@ -25,26 +31,99 @@ func (p *Partition) EndUnknown() bool {
 	return log != nil && log.Tier.EndUnknown()
 }
 
-// ContinueLog lets a leader whose log end is unknown continue after the records in remote storage. rebuild moves the log there,
-// and must make its changes durable. Afterwards the partition serves requests. After an error or a crash, the end is still
-// unknown. ContinueLog fails if the leadership has ended, and does not call rebuild if the end is known.
-func (l Leadership) ContinueLog(rebuild func(log *commitlog.Log, leaderEpoch int32) error) error {
+// Continuation is the state of a partition after its records in remote storage. With the zero value, the log stays as it is.
+type Continuation struct {
+	End     int64
+	Restart func(*commitlog.Log) error // durably empties the log, and lets it continue at End
+	Open    []producerstate.Producer   // the producers whose transactions must be aborted
+}
+
+// ContinueLog lets a leader whose log end is unknown continue after the records in remote storage. The records after those are
+// lost, so it takes the steps that an election with a gap takes (gap.go). Afterwards the partition serves requests. After an
+// error or a crash, the end is still unknown. ContinueLog fails if the leadership has ended, and does nothing if the end is known.
+func (l Leadership) ContinueLog(ctx context.Context, c Continuation) error {
+	p := l.partition
+	log, err := l.Log()
+	if err != nil || !log.Tier.EndUnknown() {
+		return err
+	}
+	a := acceptance{partition: p, role: p.roleState.Load(), remedy: appendNow}
+	a.gap = a.role.laterGap
+	if c.Restart != nil {
+		a.gap = a.gap.After(c.End)
+	}
+	if log.MirrorState().ExpectsSource() {
+		a.remedy = copyAgain
+	}
+	if err := p.shared.recordLossesOf(ctx, []acceptance{a}); err != nil {
+		return err
+	}
+	if err := p.reportAborted(ctx, a, c.Open); err != nil {
+		return err
+	}
 	// setRole keeps appends and role changes out meanwhile. The function returns no new role, so the current one stays.
-	_, err := l.partition.setRole(func(current *role) (*role, error) {
+	_, err = p.setRole(func(current *role) (*role, error) {
 		log, err := l.Log()
 		if err != nil || !log.Tier.EndUnknown() {
 			return nil, err
 		}
-		if err := rebuild(log, current.leaderEpoch); err != nil {
+		if current.leaderEpoch != a.role.leaderEpoch { // that election may have raised the limit
+			return nil, fmt.Errorf("%v has a new leader epoch: %w", p.tp, kerr.NotLeaderForPartition)
+		}
+		if err := current.continueLog(c, a); err != nil {
 			return nil, err
 		}
-		if err := log.Metadata.AssignLeaderEpoch(current.leaderEpoch); err != nil { // the epoch begins at the new end
-			return nil, err
-		}
-		return nil, log.Tier.ConfirmEnd()
+		p.shared.doubts.clear(log)
+		return nil, nil
 	})
 	if err == nil {
-		l.partition.Committer.updateHighWatermark()
+		p.Committer.updateHighWatermark()
 	}
 	return err
+}
+
+// reportAborted reports the transactions whose outcome is among the lost records.
+func (p *Partition) reportAborted(ctx context.Context, a acceptance, open []producerstate.Producer) error {
+	if !a.gap.Exists() || len(open) == 0 {
+		return nil
+	}
+	var losses []replicastatus.Loss
+	for _, producer := range open {
+		loss := a.loss(time.Now())
+		loss.Kind = replicastatus.LostTransactionPart
+		loss.ProducerID = producer.ID
+		loss.From = producer.TxnFirstOffset
+		loss.Committed = loss.From
+		loss.Detail = "The transaction was open at the end of the records in tiered storage, and is aborted in this partition."
+		losses = append(losses, loss)
+	}
+	return p.shared.recordLosses(ctx, losses)
+}
+
+// continueLog makes the changes of ContinueLog. The caller holds the partition's logMu.
+func (r *role) continueLog(c Continuation, a acceptance) error {
+	if c.Restart != nil {
+		if err := c.Restart(r.log); err != nil {
+			return err
+		}
+	}
+	if err := r.log.Metadata.AssignLeaderEpoch(r.leaderEpoch); err != nil { // the epoch begins at the new end
+		return err
+	}
+	// The markers keep the producers' epochs. Their coordinators may still send markers with those, which the log must take.
+	// The gap comes last, because a log that has one knows its end after a crash.
+	for _, producer := range c.Open {
+		if err := r.abortTransaction(producer); err != nil {
+			return err
+		}
+	}
+	if a.remedy == appendNow {
+		if err := r.log.AppendGap(a.gap.To, r.leaderEpoch); err != nil {
+			return err
+		}
+	}
+	if err := r.log.Flusher.Sync(r.log.EndOffset()); err != nil {
+		return err
+	}
+	return r.log.Tier.ConfirmEnd()
 }

@@ -128,11 +128,15 @@ func (s *source) resetIfPastLogEnd(ctx context.Context, stored state.State, logE
 		end = b.Last + 1
 	}
 	// Check the leadership again. If it has ended, logEnd may be that of a truncated follower, and must not cause a reset.
-	if _, err := s.leadership.Log(); err != nil {
+	log, err := s.leadership.Log()
+	if err != nil {
 		return false, err
 	}
 	if end <= logEnd { // the usual case: the state fits the log
 		return false, nil
+	}
+	if err := s.leadership.Partition().CheckPastEnd(log, end); err != nil {
+		return false, err
 	}
 	// The log has lost records, and has no gap in their place, as after a restore to new disks. New records will reuse their offsets,
 	// and the old state could mark them as done. So reset the state.

@@ -7,8 +7,8 @@
 // follower's task only tells its log which records have a remote copy, so that local retention may delete them. A leader's
 // task repeats three steps:
 //
-//  1. It loads the list of remote segments, and compares it with the log (reconcile.go). If the local log was lost, it
-//     first makes the log continue after the records in the store (lost_log.go).
+//  1. It loads the list of remote segments, and compares it with the log (reconcile.go). If the local log or its end was lost, it
+//     first makes the log continue after the records in the store (lost_log.go, short_log.go).
 //  2. It copies the sealed segments below the last stable offset (copy.go). It slows down while producers need the broker
 //     (pacer.go).
 //  3. It raises the log start offset for retention, and deletes the remote segments below it (expire.go).

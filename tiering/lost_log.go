@@ -8,6 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket"
@@ -21,6 +22,7 @@ import (
 //  2. checkStoredEnd refuses that result if later records seem to exist.
 //  3. continuation chooses the log start offset. It is above found.Start if records were deleted on purpose. It is below
 //     found.Start if the store has older records before a gap, which must be kept.
+//  4. replica.Leadership.ContinueLog reports the records after found.Next as lost, and skips their offsets.
 //
 // The "table" is the list of remote segments from __remote_log_metadata. It may be lost too, which is why the store itself is
 // searched. The found segments are added to the table later (reconcile.go). A "lineage" says which leader epoch wrote which
@@ -36,7 +38,7 @@ type continuer struct {
 	refusedAt time.Time
 }
 
-// run does the three steps above, and then makes the local log continue after the found records.
+// run does the steps above.
 func (c *continuer) run(ctx context.Context, r *round) error {
 	if c.refusal != nil && time.Since(c.refusedAt) < refusalPause {
 		return c.refusal
@@ -50,19 +52,21 @@ func (c *continuer) run(ctx context.Context, r *round) error {
 	if c.refusal != nil {
 		return c.refusal
 	}
-	newLog := continuation(r, found)
-	err = r.role.leadership.ContinueLog(func(log *commitlog.Log, leaderEpoch int32) error {
+	return continueAfter(ctx, r, continuation(r, found))
+}
+
+// continueAfter replaces the local log by an empty one that continues newLog.
+func continueAfter(ctx context.Context, r *round, newLog *inventory.Log) error {
+	restart := func(log *commitlog.Log) error {
 		if newLog.Start == newLog.Next { // no record is left
 			return log.TruncateFullyAndStartAt(newLog.Next)
 		}
-		// The method inventory.Log.Continue aborts the open transactions. It must not raise their producers' epochs: the transaction
-		// coordinators may still send markers with the old epochs, which the log would then refuse.
-		const fenceProducers = false
-		return newLog.Continue(log, leaderEpoch, fenceProducers)
-	})
+		return log.StartAt(newLog.Next, newLog.Start, newLog.Epochs, newLog.Snapshot)
+	}
+	err := r.role.leadership.ContinueLog(ctx, replica.Continuation{End: newLog.Next, Restart: restart, Open: newLog.Open})
 	if err == nil {
-		r.segmentStore.logger.Warn("the leader had no log of a tiered partition, and continues after the remote records; "+
-			"any records that were not uploaded are lost, and new ones take their offsets",
+		r.segmentStore.logger.Warn("the leader lacked records of a tiered partition, and continues after the remote ones; "+
+			"any records that were not uploaded are lost",
 			"partition", r.role.id.TopicPartition.String(), "start", newLog.Start, "lostFrom", newLog.Next,
 			"abortedTransactions", len(newLog.Open))
 	}

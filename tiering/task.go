@@ -145,11 +145,12 @@ func (t *task) runRound(ctx context.Context) (more bool) {
 // continueLostLog lets the log continue after the remote records. If the round could not begin, the status shows loadErr as the
 // failure of this step.
 func (t *task) continueLostLog(ctx context.Context, r *round, loadErr error) (ok bool) {
-	if loadErr != nil {
-		t.report(tierstatus.Continue, loadErr)
-		return false
+	err := loadErr
+	if log, _ := t.currentLog(); log != nil && log.Tier.IsShort() {
+		err = t.continueShortLog(ctx, r, loadErr)
+	} else if err == nil {
+		err = t.continuer.run(ctx, r)
 	}
-	err := t.continuer.run(ctx, r)
 	t.report(tierstatus.Continue, err)
 	return err == nil
 }

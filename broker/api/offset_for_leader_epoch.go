@@ -108,10 +108,11 @@ func (c *epochCall) answerPartition(
 func (c *epochCall) findEpochEnd(ctx context.Context, tp protocol.TopicPartition, currentEpoch, wantedEpoch int32) (logend.End, error) {
 	namesConsumerID := c.replicaID == consumerID
 	isOldConsumer := c.sender.Header.Version < firstEpochRequestWithReplicaID // brokers use later versions
-	if namesConsumerID || isOldConsumer {
+	isConsumer := namesConsumerID || isOldConsumer
+	if isConsumer {
 		currentEpoch = c.adjustConsumerEpoch(ctx, tp, currentEpoch)
 	}
-	end, err := c.readEpochEnd(tp, currentEpoch, wantedEpoch)
+	end, err := c.readEpochEnd(tp, currentEpoch, wantedEpoch, isConsumer)
 	if err != nil {
 		return end, err
 	}
@@ -153,13 +154,16 @@ func (h *replicaHandlers) describeLog(tp protocol.TopicPartition, p *kmsg.Offset
 	return log.End, nil
 }
 
-func (h *replicaHandlers) readEpochEnd(tp protocol.TopicPartition, currentEpoch, wantedEpoch int32) (logend.End, error) {
+func (h *replicaHandlers) readEpochEnd(tp protocol.TopicPartition, currentEpoch, wantedEpoch int32, isConsumer bool) (logend.End, error) {
 	p, err := h.replicas.ByName(tp)
 	if err != nil {
 		return logend.End{}, err
 	}
 	const followerAllowed = false // only the leader answers
 	epoch, offset, err := p.EndOffsetForEpoch(currentEpoch, wantedEpoch, followerAllowed)
+	if isConsumer {
+		epoch, offset = p.EpochEndForClient(wantedEpoch, epoch, offset)
+	}
 	return logend.End{Epoch: epoch, Offset: offset}, err
 }
 

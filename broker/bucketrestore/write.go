@@ -118,8 +118,7 @@ func (t *target) load(ctx context.Context, planned map[string]*config.Topic) err
 // with markers in the given leader epoch.
 func continueLog(log *commitlog.Log, inBucket *inventory.Log, epoch int32) error {
 	if len(inBucket.Segments) > 0 {
-		const fence = true // refuse later batches of the producers whose transactions are aborted
-		if err := inBucket.Continue(log, epoch, fence); err != nil {
+		if err := inBucket.Continue(log, epoch); err != nil {
 			return err
 		}
 		log.SetHighWatermark(log.EndOffset())

@@ -25,6 +25,8 @@ type Gap struct {
 	// Committed is the highest high watermark that a replica knows, and at least From.
 	Committed int64
 	Cause     replicastatus.Cause
+	// IsGuess means that no replica knows how far the partition had come, so To lies far beyond Committed.
+	IsGuess bool
 }
 
 // Exists reports whether the gap has any offset.
@@ -45,7 +47,7 @@ func FindGap(p Partition, leader int32) Gap {
 	if limit <= end.Offset {
 		return Gap{}
 	}
-	return Gap{From: end.Offset, To: limit, Committed: committed, Cause: p.causeOfLoss()}
+	return Gap{From: end.Offset, To: limit, Committed: committed, Cause: p.causeOfLoss(), IsGuess: !isKnown}
 }
 
 // highestCommitted returns the highest high watermark that a replica knows.
@@ -98,3 +100,14 @@ func (p *Partition) causeOfLoss() replicastatus.Cause {
 // KnowsGap reports whether a replica would find its gap by itself, once it is elected. A replica that has not had all committed
 // records would not, because its own limit says nothing about them.
 func KnowsGap(p Partition, id int32) bool { return p.hadAllCommitted(id) }
+
+// After returns what is left of the gap if the log turns out to end at this offset.
+func (g Gap) After(end int64) Gap {
+	committed := max(g.Committed, end)
+	if g.IsGuess {
+		g.To += committed - g.Committed
+	}
+	g.From = end
+	g.Committed = committed
+	return g
+}

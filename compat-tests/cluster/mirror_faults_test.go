@@ -1,8 +1,13 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -52,7 +57,7 @@ func TestMirrorFaults(t *testing.T) {
 		done += inDrill
 		r.electUncleanly()
 		mended := n%3 == 0 // otherwise the topic is diverged at the switch
-		r.diverge(mended || random.IntN(3) == 0)
+		r.diverge()
 		for done < last {
 			r.log("%d of %d faults are done", done, faults)
 			done += r.suffer(last - done)
@@ -211,33 +216,23 @@ func (r *mirrorRound) electUncleanly() {
 	r.awaitGroups(resetGroup)
 }
 
-// diverge lets the source lose a copied batch, and write others in its place: after an unclean election, or
-// after all replicas have lost their tails. In half of the cases, the mirror does not see the shorter log.
-func (r *mirrorRound) diverge(unclean bool) {
+// diverge lets the source lose a copied batch without a trace, so that it writes others in its place, as Kafka does. In half of
+// the cases, the mirror does not see the shorter log.
+func (r *mirrorRound) diverge() {
 	s := r.source
-	behind, unseen := s.any(), r.random.IntN(2) == 0
-	r.log("source: it loses records; by an unclean election: %v; while the link is cut: %v", unclean, unseen)
-	if unclean {
-		s.set(fragileTopic, "unclean.leader.election.enable", "true")
-		behind.Terminate(mirrorPatience)
-	}
+	unseen := r.random.IntN(2) == 0
+	r.log("source: it loses records; while the link is cut: %v", unseen)
 	r.extendFragile()
 	r.diverged = &r.target.read(fragileTopic)[0]
 	s.killAll()
 	if unseen {
 		s.onLinks((*harness.Link).Cut)
 	}
-	if unclean {
-		behind.Start()
-		s.awaitLeader(fragileTopic, behind)
-	} else {
-		for _, m := range s.cluster.Members {
-			truncateLog(r.t, replicaDir(m, fragileTopic, 0), 9, 10)
-		}
+	for _, m := range s.cluster.Members {
+		cutWithoutTrace(r.t, m, fragileTopic)
 	}
 	s.startAll()
 	s.awaitRecovery()
-	s.set(fragileTopic, "unclean.leader.election.enable", "false")
 	first := s.write(newRecords(fragileTopic, 1, firstBatch))[0].Offset
 	r.forks[r.diverged.String()] = first
 	if first >= r.diverged.end {
@@ -258,4 +253,22 @@ func (r *mirrorRound) mend() {
 	r.followDiscarding(r.forks, r.interrupt, fragileTopic)
 	r.diverged, r.forks = nil, forks{}
 	r.awaitEqual(fragileTopic)
+}
+
+// cutWithoutTrace removes the end of partition 0 from a broker that is down. It also sets the checkpoints back, which would
+// show the loss, and make Gracchus skip the lost offsets.
+func cutWithoutTrace(t *testing.T, m *harness.Member, topic string) {
+	t.Helper()
+	dir := replicaDir(m, topic, 0)
+	truncateLog(t, dir, 9, 10)
+	entry := regexp.MustCompile(`(?m)^(` + regexp.QuoteMeta(topic) + ` 0) \d+$`)
+	for _, name := range []string{"replication-offset-checkpoint", "recovery-point-offset-checkpoint"} {
+		file := filepath.Join(filepath.Dir(dir), name)
+		content, err := os.ReadFile(file)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		require(t, "read a checkpoint", err)
+		require(t, "write a checkpoint", os.WriteFile(file, entry.ReplaceAll(content, []byte("$1 0")), 0o644))
+	}
 }

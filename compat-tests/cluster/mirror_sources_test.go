@@ -54,8 +54,8 @@ func TestMirrorSources(t *testing.T) {
 	}
 }
 
-// TestMirrorLostTail restarts a single source broker. One topic loses its last batch, and gets others before the mirror
-// connects again. A Gracchus broker keeps its leader epoch, so only the bytes show the fork. The other topic goes on.
+// TestMirrorLostTail restarts a single source broker. One topic loses its last batch without a trace, and gets others before the
+// mirror connects again. A Gracchus broker keeps its leader epoch, so only the bytes show the fork. The other topic goes on.
 func TestMirrorLostTail(t *testing.T) {
 	t.Parallel()
 	for _, kind := range sourceKinds {
@@ -78,7 +78,7 @@ func TestMirrorLostTail(t *testing.T) {
 
 			broker.Remote.Cut()
 			broker.Kill()
-			truncateLog(t, replicaDir(broker, "cut", 0), 9, 10)
+			cutWithoutTrace(t, broker, "cut")
 			if broker.Kind() != "Gracchus" && !harness.IsKRaft(o.Release) {
 				conn, registration := dialRegistration(t, broker)
 				defer conn.Close()

@@ -197,7 +197,10 @@ func (h *history) compare(level string, got, want []*kgo.Record) {
 // checkOffsets compares the answers to ListOffsets with the whole log. local is the first offset on the leader's disk.
 func (h *history) checkOffsets(log []*kgo.Record, local int64) {
 	h.t.Helper()
-	at := func(offset int64) listedOffset { return listedOffset{offset, -1, log[offset-h.start].LeaderEpoch} }
+	at := func(offset int64) listedOffset { // an offset in a gap has the epoch of the next record
+		i := slices.IndexFunc(log, func(r *kgo.Record) bool { return r.Offset >= offset })
+		return listedOffset{offset, -1, log[i].LeaderEpoch}
+	}
 	// An earlier leader may have copied a part of the active segment.
 	copied := max(listOffset(h.t, h.client, h.topic, 0, latestTieredOffset).offset, local-1)
 	want := map[int64]listedOffset{earliestOffset: at(h.start), earliestLocalOffset: at(local), latestTieredOffset: at(copied)}

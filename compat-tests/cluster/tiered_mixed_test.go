@@ -160,19 +160,19 @@ func (w *tieredMixed) replaceKafka() {
 	}
 }
 
-// electUncleanly lets Kafka upload records that the other replica lacks, and stops it. That replica then leads, and writes
-// other records at these offsets. Nobody may get the lost ones. comeBack starts the stopped broker.
+// electUncleanly lets Kafka upload records that the other replica lacks, and stops it. That replica then leads, and continues
+// after the uploaded records. Nobody may get the later ones. comeBack starts the stopped broker, which has the list of segments.
 func (w *tieredMixed) electUncleanly(comeBack func()) {
 	h := newHistory(w.t, w.cluster, "diverged", []int32{changingBroker, steadyBroker}, "unclean.leader.election.enable=true")
 	h.fill()
-	kept := len(h.records)
 	w.cluster.Member(steadyBroker).Terminate(tieredPatience)
 	h.fill()
 	h.check()
+	lastUploaded := listOffset(w.t, h.client, h.topic, 0, latestTieredOffset).offset
 	w.cluster.Member(changingBroker).Terminate(tieredPatience)
 	w.cluster.Member(steadyBroker).Start()
 	h.awaitLeader(steadyBroker)
-	h.records = h.records[:kept]
+	h.records = h.records[:lastUploaded+1]
 	comeBack()
 	h.fill()
 	h.check()

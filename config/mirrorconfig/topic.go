@@ -20,6 +20,7 @@ type Topic struct {
 	Stopped          string // the partitions that cannot be copied further, such as "0:stale 3:diverged"
 	Ends             string // the offset at which the copy of each partition has ended, in partition order, such as "17 0 250"
 	Forks            string // the first offsets at which partitions differ from the source's, as partition:offset, such as "0:17 3:0"
+	Lost             string // the partitions that copy their last records again; see TopicLost
 }
 
 // TopicOf picks a Topic from all settings of a topic.
@@ -32,6 +33,7 @@ func TopicOf(settings map[string]string) Topic {
 		Stopped:          settings[TopicStopped],
 		Ends:             settings[TopicEnds],
 		Forks:            settings[TopicForks],
+		Lost:             settings[TopicLost],
 	}
 }
 
@@ -44,6 +46,7 @@ func (t Topic) settings() map[string]string {
 		TopicStopped:  t.Stopped,
 		TopicEnds:     t.Ends,
 		TopicForks:    t.Forks,
+		TopicLost:     t.Lost,
 	}
 }
 

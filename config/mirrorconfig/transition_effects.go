@@ -39,7 +39,11 @@ func discardFromForks(t Topic, c change) (Topic, error) {
 		}
 	}
 	t.Forks = c.wanted.Forks
-	return t, nil
+	isDiscarded := func(partition int32, _ LostTail) bool {
+		_, hasFork := forks[partition]
+		return hasFork
+	}
+	return t.WithoutLost(isDiscarded), nil
 }
 
 // checkTruncationConfirmed refuses the change of state unless the same request deletes the setting Forks. That is how the client

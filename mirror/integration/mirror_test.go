@@ -272,11 +272,12 @@ func TestFailoverAbortsOnlyCopiedTransactions(t *testing.T) {
 			t.Errorf("%+v", p)
 		}
 		target.losePower()
+		next := target.log().EndOffset() // after the gap
 		_, err = target.begin("shop")
 		target.must(err)
 		target.continueOn(target.host)
 		rounds()
-		if target.expect(mirrorstatus.Promoted, 0, 4); target.log().LastStableOffset() != 3 {
+		if target.expect(mirrorstatus.Promoted, 0, next+1); target.log().LastStableOffset() != next {
 			t.Errorf("the last stable offset is %d", target.log().LastStableOffset())
 		}
 	})

@@ -21,6 +21,9 @@ func (l *Log) AppendGap(upTo int64, leaderEpoch int32) error {
 		}
 		b.SetBaseOffset(end)
 		b.SetLeaderEpoch(leaderEpoch)
+		if l.Metadata.epochs.hasEpochOrLater(leaderEpoch + 1) { // a mirror's gap has the source's epoch; see AppendAsFollower
+			l.Metadata.dropEmptyEpoch(end)
+		}
 		l.Metadata.beginEpoch(leaderEpoch, end)
 		span := batchRange{first: end, last: b.LastOffset(), maxTimestamp: record.NoTimestamp}
 		if _, err := l.appender.write(b, span, Unblocking); err != nil {

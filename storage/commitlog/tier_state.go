@@ -22,6 +22,7 @@ type tierState struct {
 	// endUnknown means that this replica does not know the partition's end offset. The log was created empty for an existing tiered
 	// partition, and was not yet compared with a leader or with remote storage. The file unknownEndFile records this.
 	endUnknown atomic.Bool
+	isShort    atomic.Bool // see Tier.MarkShort
 }
 
 // enabled reports whether the running log must be treated as tiered. It need not check the marker file. That file has made
@@ -29,7 +30,7 @@ type tierState struct {
 func (ts *tierState) enabled() bool { return ts.enabledWith(ts.cfg.Load()) }
 
 func (ts *tierState) enabledWith(cfg *config.Topic) bool {
-	return cfg.RemoteStorage || ts.offsets.hasRemote() || ts.endUnknown.Load()
+	return cfg.RemoteStorage || ts.offsets.hasRemote() || ts.endUnknown.Load() || ts.isShort.Load()
 }
 
 // loadsAsTiered reports whether loading the log looks for remote records. The loader uses it, and so does code that deletes files

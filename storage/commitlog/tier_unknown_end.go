@@ -9,13 +9,22 @@ import "github.com/gracchus-mq/gracchus/protocol/record"
 // The empty file unknownEndFile keeps this state across restarts. The file is durable before the first segment exists, and
 // its removal is durable before the first record is appended.
 
-// EndUnknown reports whether the log was created for an existing partition, and has not learned the partition's end yet. Such a
-// log has no local records, except for transaction markers.
-func (t *Tier) EndUnknown() bool { return t.tierState.endUnknown.Load() }
+// EndUnknown reports whether the log has yet to learn the partition's end. Unless IsShort is true, it was created for an existing
+// partition, and has no local records, except for transaction markers.
+func (t *Tier) EndUnknown() bool { return t.tierState.endUnknown.Load() || t.IsShort() }
+
+// MarkShort sets EndUnknown for a log that may have lost its last records, which remote storage may have. A restart forgets it.
+func (t *Tier) MarkShort() { t.tierState.isShort.Store(!t.tierState.endUnknown.Load()) }
+
+// IsShort reports whether MarkShort is the reason for EndUnknown.
+func (t *Tier) IsShort() bool { return t.tierState.isShort.Load() }
 
 // ConfirmEnd durably clears EndUnknown. Errors wrap kerr.KafkaStorageError.
 func (t *Tier) ConfirmEnd() error {
 	if !t.EndUnknown() {
+		return nil
+	}
+	if wasShort := t.tierState.isShort.Swap(false); wasShort { // there is no file
 		return nil
 	}
 	t.mu.Lock()

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 )
@@ -21,7 +22,7 @@ func TestTieredLostLogWaitsForARealListing(t *testing.T) {
 		c.restart("/a")
 		c.reports(tierstatus.Continue, tierstatus.Unavailable, "InternalError")
 		c.store.SetFault(buckettest.LabelledHTML)
-		c.continues(0, values)
+		c.continues(0, values, replicastatus.MissingLog)
 	})
 }
 

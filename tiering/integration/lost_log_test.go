@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/replica"
@@ -48,12 +51,55 @@ func (c *tieredCase) loseWhileDenied(lost ...string) {
 	}
 }
 
-// continues checks that new records follow the 30 uploaded ones of fill.
-func (c *tieredCase) continues(start int, values []string) []string {
+// skips waits for the only report about lost records, and checks that the log's gap matches it. It returns the gap's end.
+func (c *tieredCase) skips(from int64, cause replicastatus.Cause) (next int64) {
+	c.T.Helper()
+	var losses []replicastatus.Loss
+	c.await("a loss is reported, and the log continues", func() bool {
+		all, _ := c.parts().Losses.List(c.T.Context())
+		losses = slices.DeleteFunc(all, func(l replicastatus.Loss) bool {
+			return l.Topic != simulator.MainTopic || l.Partition != 0 || l.Kind != replicastatus.LostRecords
+		})
+		log := c.leader.MainLog(0)
+		return len(losses) > 0 && log != nil && !log.Tier.EndUnknown()
+	})
+	next = c.leader.MainLog(0).EndOffset()
+	if len(losses) != 1 || losses[0].From != from || losses[0].To != next || losses[0].Cause != cause {
+		c.T.Fatalf("the losses are %+v, want a %s from %d to %d", losses, cause, from, next)
+	}
+	return next
+}
+
+// hasUploadedPast waits until an offset is only remote, and checks that the store has each segment from start on once.
+func (c *tieredCase) hasUploadedPast(start, offset int64) {
+	c.T.Helper()
+	c.await(fmt.Sprint("offset ", offset, " is only remote"), func() bool { return c.status().LocalStart > offset })
+	time.Sleep(someRounds)
+	var bases []int64
+	for _, key := range c.objects() {
+		if name := filepath.Base(key); strings.HasSuffix(name, ".log") {
+			base, err := strconv.ParseInt(name[:20], 10, 64)
+			c.check(err)
+			bases = append(bases, base)
+		}
+	}
+	slices.Sort(bases)
+	if len(bases) == 0 || bases[0] != start || len(slices.Compact(slices.Clone(bases))) != len(bases) {
+		c.T.Fatalf("the remote segments begin at %v, want each once from %d on", bases, start)
+	}
+	c.has(start, c.status().Copied+1, len(bases))
+}
+
+// continues checks that new records follow the 30 uploaded ones of fill, and do not get the offsets of the 5 others.
+func (c *tieredCase) continues(start int, values []string, cause replicastatus.Cause) []string {
 	c.T.Helper()
 	c.await("the warning", func() bool { return c.logged.Contains(fmt.Sprintf("start=%d lostFrom=30", start)) })
+	next := c.skips(30, cause)
+	if next < 35 {
+		c.T.Fatalf("the log continues at %d", next)
+	}
 	values = slices.Concat(values[:30], c.write("more", 15))
-	c.has(int64(start), 40, 4-start/10)
+	c.hasUploadedPast(int64(start), next)
 	c.readsFrom(start, values)
 	c.recovers()
 	return values
@@ -67,7 +113,7 @@ func TestTieredLostLogContinues(t *testing.T) {
 			c.loseWhileDenied(lost...)
 			c.loseWhileDenied()
 			c.store.Inject(nil)
-			c.continues(0, values)
+			c.continues(0, values, replicastatus.MissingLog)
 		})
 	}
 }
@@ -81,7 +127,7 @@ func TestTieredLostLogMovesToAnotherDirectory(t *testing.T) {
 		c.loseWhileDenied()
 		c.store.Inject(nil)
 		c.await("the move ends", func() bool { return c.leader.DirOf(simulator.MainPartition(0)) == to })
-		c.continues(0, values)
+		c.continues(0, values, replicastatus.MissingLog)
 	}, "log.dirs=/a,/b")
 }
 
@@ -99,7 +145,7 @@ func TestTieredLostLogOnAllBrokers(t *testing.T) {
 		if c.AwaitSettled(); !c.leader.Broker().Leads(simulator.MainPartition(0)) {
 			c.awaitLeader(2)
 		}
-		values = c.continues(0, values)
+		values = c.continues(0, values, replicastatus.MissingLog)
 		c.leader.Terminate()
 		<-c.leader.Ended()
 		c.leader.Restart()
@@ -120,7 +166,7 @@ func TestTieredLostLogOnAnAddedReplica(t *testing.T) {
 		c.leader.Kill()
 		c.awaitLeader(2)
 		c.store.Inject(nil)
-		c.continues(0, values)
+		c.continues(0, values, replicastatus.UncleanElection)
 	})
 }
 
@@ -134,7 +180,7 @@ func TestTieredLostLogKeepsDeletions(t *testing.T) {
 			c.reports(tierstatus.Delete, tierstatus.Denied, "")
 			c.loseWhileDenied(logFolder, "/a/log-start-offset-checkpoint")
 			c.store.Inject(nil)
-			c.continues(start, values)
+			c.continues(start, values, replicastatus.MissingLog)
 		})
 	}
 }
@@ -154,7 +200,7 @@ func TestTieredLostLogWithMissingObjects(t *testing.T) {
 			}
 			time.Sleep(time.Minute)
 			c.store.SetObject(key, data)
-			c.continues(0, values)
+			c.continues(0, values, replicastatus.MissingLog)
 		})
 	}
 }
@@ -198,9 +244,14 @@ func TestTieredLostLogSurvivesCrashes(t *testing.T) {
 		c.write("fill", 12)
 		c.check(txn.End(true))
 		c.has(0, 10, 1)
+		c.fail(http.MethodPut, "", buckettest.Denied) // each crashed disk must find the store as it is now
 		continued := func() bool {
 			log := c.leader.MainLog(0)
-			return log != nil && c.status().Copied == 9 && log.StartOffset() == 0 && log.EndOffset() == 11 && log.LastStableOffset() == 11
+			if log == nil || log.Tier.EndUnknown() {
+				return false
+			}
+			skipsLostOffsets := log.EndOffset() >= 14
+			return c.status().Copied == 9 && log.StartOffset() == 0 && skipsLostOffsets && log.LastStableOffset() == log.EndOffset()
 		}
 
 		var mu sync.Mutex

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 )
@@ -132,15 +133,16 @@ func TestTieredSearchLeavesAFailedUploadAlone(t *testing.T) {
 	})
 }
 
-// The operator gives up the remote records. The new log has the same offsets as the remote segments of the lost one.
+// The operator gives up the remote records, which cannot be read. Their segments stay until retention deletes them.
 func TestTieredOnlyReplicaLosesItsLog(t *testing.T) {
 	runTiered(t, 1, func(c *tieredCase) {
 		c.fill()
 		c.loseWhileDenied(logFolder)
 		c.restart(unknownEndFile)
+		next := c.skips(0, replicastatus.MissingLog)
 		c.store.Inject(nil)
 		values := c.write("anew", 25)
-		c.has(0, 20, 5)
+		c.has(0, next+19, 5)
 		c.readsFrom(0, values)
 	})
 }

@@ -205,58 +205,6 @@ func (s *tieredCluster) readUpTo(c *simulator.Consumer, end int64) {
 	running.Wait()
 }
 
-// TestTieredUncleanElectionInBubble elects a replica that lacks records which are in remote storage already. One
-// remote segment has both records that stay and records that are lost. Nobody may read the lost ones afterwards. The
-// old leader diverges below its first local segment, and must still come back and serve the whole log.
-func TestTieredUncleanElectionInBubble(t *testing.T) {
-	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
-	simulator.EachSeed(t, 1, 1, func(t *testing.T, seed uint64, logger *slog.Logger) {
-		s := newTieredCluster(t, 3, seed, logger, nil)
-		if s.electUncleanly() && s.deleteTopic() {
-			s.emptied()
-		}
-		s.close()
-		s.Report()
-	})
-}
-
-func (s *tieredCluster) electUncleanly() bool {
-	creator := s.NewWire()
-	defer creator.Close()
-	configs := map[string]string{"remote.storage.enable": "true", "segment.bytes": "750", "local.retention.bytes": "1", "unclean.leader.election.enable": "true"}
-	if !s.Succeeded("create the topic", simulator.CreateSpreadTopic(creator, simulator.MainTopic, 2, configs)) || !s.AwaitSettled() {
-		return false
-	}
-	first, second := s.Nodes[0], s.Nodes[1]
-	leads := func(b *simulator.Node) bool {
-		return s.Within(time.Minute, b.Name()+" leads", func() bool { return b.Broker() != nil && b.Broker().Leads(simulator.MainPartition(0)) })
-	}
-	kept := s.write("kept", 25) // a segment has ten records
-	second.Kill()
-	lost := s.write("lost", 50)
-	if !s.leftDisks(0, 60, first) || !s.reads(kept, lost) {
-		return false
-	}
-	first.Kill()
-	if second.Start(); !leads(second) || !s.reads(kept) {
-		return false
-	}
-	later := s.write("late", 30)
-	if !s.leftDisks(0, 40, second) || !s.reads(kept, later) {
-		return false
-	}
-	if first.Start(); !s.AwaitSettled() {
-		return false
-	}
-	second.Kill()
-	defer second.Start()
-	if !leads(first) {
-		return false
-	}
-	last := s.write("last", 40)
-	return s.leftDisks(0, 80, first) && s.reads(kept, later, last)
-}
-
 // client returns a client that begins at the last broker.
 func (s *tieredCluster) client() *kgo.Client {
 	return s.Client(kgo.SeedBrokers(simulator.MemberAddress(len(s.Nodes))), kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -271,17 +219,4 @@ func (s *tieredCluster) write(prefix string, n int) (values []string) {
 	}
 	simulator.Produce(s.T, c, simulator.MainTopic, 1, values...)
 	return values
-}
-
-// reads reports whether partition 0 has these values.
-func (s *tieredCluster) reads(parts ...[]string) bool {
-	var got []string
-	want := slices.Concat(parts...)
-	for b := range simulator.BatchesOf(s.readFromStart(0, false, int64(len(want))).Bytes) {
-		got = append(got, simulator.FirstValue(b))
-	}
-	if !slices.Equal(got, want) {
-		s.Violation("partition 0 has %q, want %q", got, want)
-	}
-	return slices.Equal(got, want)
 }

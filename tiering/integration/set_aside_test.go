@@ -73,6 +73,7 @@ func TestUncleanElectionSetsRecordsAside(t *testing.T) {
 			lost, from := c.write("lost", 20), 15
 			if tiered {
 				c.has(0, 30, 3)
+				kept = append(kept, lost[:15]...) // the new leader finds them in the store
 				lost, from = lost[15:], 30
 			}
 			time.Sleep(10 * time.Second) // for the checkpoint

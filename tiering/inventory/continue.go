@@ -57,16 +57,16 @@ func (l *Log) SkipsHistory() bool {
 // Continue durably empties a local log, and lets it continue where l ends. It aborts the transactions that are open there: nobody
 // knows their outcome, no coordinator will end them, and read_committed consumers would wait for ever.
 //
-// With fence, it also raises the epochs of those producers, so that the local log refuses their later batches. Do not set it if their
-// coordinator may have survived, because the coordinator's markers would then be refused too.
-func (l *Log) Continue(localLog *commitlog.Log, leaderEpoch int32, fence bool) error {
+// It also raises the epochs of those producers, so that the local log refuses their later batches. So it is only for a restore: the
+// markers of a coordinator that has survived would be refused too.
+func (l *Log) Continue(localLog *commitlog.Log, leaderEpoch int32) error {
 	// The local log gets l.Next as its end offset and l.Start as its log start offset. The records in between are only in the bucket.
 	epochCheckpointFile, producerSnapshotFile := l.Epochs, l.Snapshot // both are the bytes of a file
 	if err := localLog.StartAt(l.Next, l.Start, epochCheckpointFile, producerSnapshotFile); err != nil {
 		return err
 	}
 	for _, producer := range l.Open { // the producers with an open transaction
-		if fence && producer.Epoch < math.MaxInt16 {
+		if producer.Epoch < math.MaxInt16 {
 			producer.Epoch++
 		}
 		const isCommit = false

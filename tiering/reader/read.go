@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/remote"
@@ -115,8 +116,17 @@ func (r *Reader) readSegment(p *partition, q *query) (result replica.RemoteResul
 		return result, nil
 	case firstHeader.Last > q.segmentLast:
 		return result, fmt.Errorf("the log's leader epoch ends at offset %d, inside of a batch of %v", q.segmentLast, q.segment)
+	case isGap(firstHeader) && firstHeader.Last+1 < q.UpTo:
+		// As on the disk (commitlog.Reader.ReadRecords): some clients do not get past a response without records.
+		result.Next = firstHeader.Last + 1
+		return result, nil
 	}
 	return r.serveBatches(run, startMark, firstHeader, q)
+}
+
+// isGap reports whether a header is that of a record.Gap.
+func isGap(h commitlog.BatchHeader) bool {
+	return h.Magic >= 2 && h.Size == record.HeaderSize && h.MaxTimestamp == record.NoTimestamp
 }
 
 // serveBatches returns the run's batches from startMark on, within the query's limits. It then starts to download the next ones.

@@ -41,7 +41,7 @@ func (f *fetcher) admit(ctx context.Context, added []*Partition) error {
 	// has the error in its entry of logs. So the loop must run even then, to give those partitions back.
 	logs, err := f.conn.Logs(ctx, queries)
 	for p, own := range tails {
-		f.join(p, own, logs[p.name])
+		f.join(ctx, p, own, logs[p.name])
 	}
 	return err
 }
@@ -94,10 +94,10 @@ func tailAt(log *commitlog.Log, end int64) (tail, error) {
 }
 
 // join adds a partition to the session, if the source's log (theirs) continues the log here (own).
-func (f *fetcher) join(p *Partition, own tail, theirs source.Log) {
+func (f *fetcher) join(ctx context.Context, p *Partition, own tail, theirs source.Log) {
 	p.sourceEnd = theirs.HighWatermark
 	p.servedTick = f.serveClock // its wait for records begins now
-	if err := p.resume(own, theirs); err != nil {
+	if err := p.resume(ctx, own, theirs); err != nil {
 		f.copier.giveBack(err, p)
 		return
 	}
@@ -112,7 +112,7 @@ func (f *fetcher) join(p *Partition, own tail, theirs source.Log) {
 
 // resume compares the end of the log here with the source's log, and sets the offset of the first fetch from the source's leader.
 // If possible, that fetch requests the last batch here again. If the source sends another batch, the logs have diverged.
-func (p *Partition) resume(own tail, theirs source.Log) (err error) {
+func (p *Partition) resume(ctx context.Context, own tail, theirs source.Log) (err error) {
 	if theirs.Err != nil {
 		return theirs.Err
 	}
@@ -122,9 +122,17 @@ func (p *Partition) resume(own tail, theirs source.Log) (err error) {
 	}
 	p.expectedHeader = nil
 	p.sourceStart = 0 // follow none of the source's deletions until the logs are known to match
+	p.lostTailErr = nil
 	p.fetchOffset, err = resumeAt(own, theirs)
 	if err != nil {
-		return err
+		return p.resumeAtFork(own, theirs, err)
+	}
+	if lost, lacks := p.leadership.LostTail(); lacks && theirs.HighWatermark < lost.Committed {
+		// Both clusters have lost these records, and the source will use their offsets again. The gap keeps its new records out.
+		if err := p.leadership.GiveUpLostTail(ctx); err != nil {
+			return err
+		}
+		return divergedAt("the source lacks the offsets %d to %d, which were committed here", theirs.HighWatermark, lost.Committed-1)
 	}
 	if own.last != nil && own.last.Magic() >= 2 { // only this format has MaxTimestamp
 		p.advanceUpToDateAt(own.last.MaxTimestamp()) // the log has the tombstones that were written before its last batch
@@ -135,4 +143,21 @@ func (p *Partition) resume(own tail, theirs source.Log) (err error) {
 	}
 	// No batch can be compared, so an earlier finding stands. divergedErr is nil unless the logs were found to differ.
 	return p.divergedErr
+}
+
+// resumeAtFork is for a source that lacks the last records here. If it may have a gap in their place, the first fetch finds that out
+// (source_gaps.go). Otherwise resumeAtFork returns diverged, the result of the comparison.
+func (p *Partition) resumeAtFork(own tail, theirs source.Log, diverged error) error {
+	log, err := p.leadership.Log()
+	if err != nil {
+		return err
+	}
+	fork, mayBeGap := forkOfLostTail(log, own, theirs)
+	if !mayBeGap || p.divergedErr != nil { // a gap does not undo an earlier difference, which may lie before it
+		return diverged
+	}
+	p.fetchOffset = fork
+	p.lostTailFrom = fork
+	p.lostTailErr = diverged
+	return nil
 }

@@ -1,6 +1,7 @@
 package copier
 
 import (
+	"context"
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,10 +17,10 @@ const maxAppendBytes = 128 << 10
 
 // appendPart appends one partition's records, and calls afterAppend after each append. Then it raises the log start offset to the
 // source's. It does so even if an append has failed, because deleting old records can free space on a full disk.
-func (f *fetcher) appendPart(part *responsePart, afterAppend func(bytes int)) error {
+func (f *fetcher) appendPart(ctx context.Context, part *responsePart, afterAppend func(bytes int)) error {
 	// Normally the fetch offset is the end of the log here. But the first fetch from a leader repeats the last batch to compare it,
 	// or skips records that the source has deleted. align handles both, so that the two offsets agree again.
-	records, err := f.align(part)
+	records, err := f.align(ctx, part)
 	if err != nil {
 		return err
 	}
@@ -29,7 +30,7 @@ func (f *fetcher) appendPart(part *responsePart, afterAppend func(bytes int)) er
 	}
 	p.sourceStart = part.LogStartOffset
 	p.logEndBeforeResponse = p.fetchOffset
-	appendErr := part.appendRuns(records, afterAppend)
+	appendErr := part.appendRuns(ctx, records, afterAppend)
 	startErr := p.raiseLogStart()
 	if appendErr != nil {
 		return appendErr
@@ -38,8 +39,16 @@ func (f *fetcher) appendPart(part *responsePart, afterAppend func(bytes int)) er
 }
 
 // appendRuns appends the records in runs of at most maxAppendBytes, until no whole batch is left.
-func (part *responsePart) appendRuns(records []byte, afterAppend func(bytes int)) error {
+func (part *responsePart) appendRuns(ctx context.Context, records []byte, afterAppend func(bytes int)) error {
 	for {
+		rest, err := part.partition.skipGap(ctx, part.log, records, part.HighWatermark)
+		if err != nil {
+			return err
+		}
+		if len(rest) < len(records) { // another gap may follow
+			records = rest
+			continue
+		}
 		n, err := part.partition.appendRun(part.log, records, part.HighWatermark, min(maxAppendBytes, int(part.log.Config().SegmentBytes)))
 		if err != nil || n == 0 {
 			return err

@@ -66,7 +66,7 @@ func (c *Copier) Add(l replica.Leadership) *Partition {
 		id:         l.Partition().TopicID(),
 		leadership: l,
 		copier:     c,
-		progress:   progress{state: mirrorstatus.Starting, sourceEnd: -1, beganAt: time.Now()},
+		progress:   progress{state: mirrorstatus.Starting, sourceEnd: -1, firstEnd: -1, beganAt: time.Now()},
 	}
 	if log, err := l.Log(); err == nil {
 		// The log was empty when the mirror created the topic, so it needs no tombstone that was written before that time.

@@ -38,6 +38,9 @@ func densityOf(records []byte) (d density, ok bool) {
 		if err != nil {
 			break
 		}
+		if isGap(b) { // its offsets say nothing about the records after it
+			return density{}, false
+		}
 		bytes += int64(len(b))
 		offsets = record.EntryEnd(b) - record.EntryEnd(first)
 		d.largestBatch = max(d.largestBatch, int64(len(b)))

@@ -1,6 +1,7 @@
 package copier
 
 import (
+	"context"
 	"errors"
 
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
@@ -14,20 +15,23 @@ import (
 //   - It asks for the last batch here again. If the source has another batch there, the partition is "diverged", and the copy stops.
 //     Partition.divergedErr remembers that. The fetch is tried again after pauses, and only an equal batch clears the error.
 //   - It asks for a later offset, because the source has deleted the records in between.
+//   - It asks for an earlier offset, because the source has lost the last records here (source_gaps.go).
 //
 // This file handles the response to such a fetch.
 
 // align moves the partition's fetchOffset to the end of the log, and returns the records that are new. If it needs a whole batch
 // for that and the response has none, it leaves fetchOffset as it is.
-func (f *fetcher) align(part *responsePart) ([]byte, error) {
+func (f *fetcher) align(ctx context.Context, part *responsePart) ([]byte, error) {
 	switch p := part.partition; {
+	case p.lostTailErr != nil:
+		return f.passLostTail(part)
 	case p.expectedHeader != nil && part.requestedOffset == part.logEndBefore-1:
 		// The fetch has asked for the last offset of the log here again. The source should have sent the same batch as the log has.
 		return p.skipExpected(part.log, part.RecordBatches)
 	case part.requestedOffset < part.logEndBefore:
 		return nil, errors.New("the log has grown during a fetch")
 	case part.requestedOffset > part.logEndBefore: // the source's log starts after the end of the log here
-		missed, err := p.skipDeleted(part.log, part.RecordBatches, part.HighWatermark)
+		missed, err := p.skipDeleted(ctx, part.log, part.RecordBatches, part.HighWatermark)
 		if missed > 0 {
 			p.progress.addMissed(missed)
 			f.copier.logger.Warn("the source has deleted records before they were copied; the copy starts again behind them",
@@ -70,6 +74,9 @@ func (p *Partition) skipExpected(log *commitlog.Log, records []byte) ([]byte, er
 		rest = records
 	case isSameBatch(p.expectedHeader, first, compacted):
 		p.divergedErr = nil
+		if isGap(first) { // it may end later than the gap here
+			rest = records
+		}
 	default:
 		return nil, divergedAt("the source has another record at offset %d", p.fetchOffset)
 	}
@@ -90,7 +97,7 @@ func skipsOffset(b record.Batch, offset int64, compacted bool) bool {
 //   - The source's log starts inside of a batch that directly continues the log here. Nothing is missing.
 //   - Offsets are missing. The log is emptied, and begins again with the source's first batch.
 //   - Offsets are missing, but the mirror must keep the records here. The copy stops.
-func (p *Partition) skipDeleted(log *commitlog.Log, records []byte, highWatermark int64) (missed int64, _ error) {
+func (p *Partition) skipDeleted(ctx context.Context, log *commitlog.Log, records []byte, highWatermark int64) (missed int64, _ error) {
 	oldEnd := log.EndOffset()
 	newStart, isKnown, err := firstBatchOffset(records, p.fetchOffset, highWatermark)
 	if err != nil {
@@ -112,6 +119,9 @@ func (p *Partition) skipDeleted(log *commitlog.Log, records []byte, highWatermar
 		// With its own retention, the mirror must keep the records here, so the log cannot be emptied. Nor can it just skip
 		// the missing offsets: the recovery from a crash would end the log before them. The copy stops.
 		return 0, overtakenAt(oldEnd, newStart)
+	}
+	if err := p.leadership.ReportLostTail(ctx, newStart); err != nil {
+		return 0, err
 	}
 	if err := p.leadership.RestartMirrored(newStart); err != nil {
 		return 0, err

@@ -56,7 +56,7 @@ func (f *fetcher) checkOriginals(ctx context.Context, partitions []*Partition) m
 		}
 		lacksID := metadata.Topics[p.name.Topic].ID.IsZero()
 		// If the fetch has requested the last batch again, the append compares that batch anyway.
-		refetchesLast := p.expectedHeader != nil
+		refetchesLast := p.awaitsComparison()
 		if lacksID && !refetchesLast {
 			toCompare = append(toCompare, p)
 		}

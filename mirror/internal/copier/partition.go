@@ -41,6 +41,11 @@ type position struct {
 	logEndBeforeResponse int64        // the log end offset here before the present response was appended
 	upToDateAt           time.Time    // the tombstones and markers that were written before this time are copied, or not needed
 
+	// lostTailErr is set while the partition checks that the source has a gap in place of the records here from lostTailFrom on.
+	// It is the error for the case that the source has other records.
+	lostTailErr  error
+	lostTailFrom int64
+
 	sourceEpoch          int32 // the epoch of the source's leader from which the partition fetches
 	sourceStart          int64 // the source's log start offset in the last response; 0 until the logs are known to match
 	sourceStartWhenEmpty int64 // the source's log start offset when this broker began to fill an empty log
@@ -72,6 +77,16 @@ func (p *Partition) Report() mirrorstatus.Partition {
 	s.Stalled = s.Stalled && !p.closed.Load() && !s.State.NeedsOperator() // a copy that has ended or stopped is not merely stalled
 	return s
 }
+
+// FirstSourceEnd returns the source's high watermark when this leader first found that the source continues the log here.
+func (p *Partition) FirstSourceEnd() (offset int64, isKnown bool) {
+	p.progress.mu.Lock()
+	defer p.progress.mu.Unlock()
+	return p.progress.firstEnd, p.progress.firstEnd >= 0
+}
+
+// awaitsComparison reports whether the next fetch has yet to show that the source continues the log here.
+func (p *Partition) awaitsComparison() bool { return p.expectedHeader != nil || p.lostTailErr != nil }
 
 // StopMark returns the value that the topic setting mirrorconfig.TopicStopped should have for the partition. stored is its present
 // value. A mark other than "" tells later leaders not to trust the copy:

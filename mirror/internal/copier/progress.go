@@ -23,6 +23,8 @@ type progress struct {
 	reason      string     // the error that has caused the state, or ""
 	sourceStart int64      // the source's log start offset
 	sourceEnd   int64      // the source's high watermark; -1 until it is known
+	firstEnd    int64      // sourceEnd after the first successful fetch; -1 until then
+	hadGap      bool       // a gap was appended since the last call of recordFetch
 	trend       trend      // measures how fast the lag shrinks
 	missed      int64      // offsets that the source deleted before they were copied
 	beganAt     time.Time  // when this broker began to copy the partition
@@ -50,6 +52,9 @@ func (p *progress) recordFetch(part *responsePart, nextOffset int64, fetcherSucc
 	p.state = mirrorstatus.Following
 	p.reason = ""
 	p.sourceEnd = part.HighWatermark
+	if p.firstEnd < 0 {
+		p.firstEnd = part.HighWatermark
+	}
 	if nextOffset < part.HighWatermark || fetcherSuccessAt == nil {
 		p.caughtUp.end()
 	} else {
@@ -61,8 +66,20 @@ func (p *progress) recordFetch(part *responsePart, nextOffset int64, fetcherSucc
 		p.standstill.withheld = false // the source is not withholding records; see markWithheld
 	}
 	lag := max(part.HighWatermark-nextOffset, 0)
+	if p.hadGap { // the lag has jumped, which says nothing about the speed or about the size of the records
+		p.hadGap = false
+		p.trend = newTrend(time.Now(), lag)
+		return was
+	}
 	p.trend.add(time.Now(), lag, receivedOffsets, len(part.RecordBatches))
 	return was
+}
+
+// recordGap records that the response which is being applied has a gap.
+func (p *progress) recordGap() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.hadGap = true
 }
 
 // recordError sets the state from an error, and reports whether the state has changed.

@@ -211,7 +211,7 @@ func (f *fetcher) appendRange(ctx context.Context, r *rangeFetch) (bytes int64, 
 		part.HighWatermark = p.sourceEnd
 	}
 	f.activity.begin(awaitsAppend)
-	t.appendErr = f.appendPart(part, func(bytes int) { f.giveWay(ctx, bytes) })
+	t.appendErr = f.appendPart(ctx, part, func(bytes int) { f.giveWay(ctx, bytes) })
 	if t.appendErr != nil {
 		p.appendFailed = true
 		return 0, t.appendErr

@@ -66,7 +66,7 @@ func (f *fetcher) considerReadAhead(ctx context.Context, part *responsePart, byt
 	p := part.partition
 	// A fetch by name would need a check of the topic after each range (identity.go).
 	suitsFetcher := f.conn.RoundTrip() >= minRoundTrip && !f.isSlow && !f.conn.FetchesByName()
-	isCopying := f.session.members[p.name] == p && p.expectedHeader == nil && !p.appendFailed
+	isCopying := f.session.members[p.name] == p && !p.awaitsComparison() && !p.appendFailed
 	if !suitsFetcher || !isCopying || a.isHeld() {
 		return
 	}

@@ -110,12 +110,12 @@ func (f *fetcher) appendParts(ctx context.Context, all []responsePart) {
 		// The append will probably sync a file if the last record here has another epoch than the source's leader.
 		if len(all) > 1 && isSmall && part.log.Metadata.EpochAt(part.logEndBefore-1) != part.partition.sourceEpoch {
 			syncs.Go(func() error {
-				part.err = f.appendPart(part, func(int) {}) // a small append needs no pause
+				part.err = f.appendPart(ctx, part, func(int) {}) // a small append needs no pause
 				return nil
 			})
 		} else {
 			// Pause between appends in favour of this broker's producers.
-			part.err = f.appendPart(part, func(bytes int) { f.giveWay(ctx, bytes) })
+			part.err = f.appendPart(ctx, part, func(bytes int) { f.giveWay(ctx, bytes) })
 		}
 	}
 	_ = syncs.Wait() // each part has its own error
@@ -134,7 +134,7 @@ func (f *fetcher) planNextFetch(part *responsePart) {
 		f.session.put(p) // the next request names the new offset
 	}
 	// The first fetch from a leader requests the last batch here again, to check that both logs match.
-	awaitsComparison := p.expectedHeader != nil // that batch has not come yet
+	awaitsComparison := p.awaitsComparison()
 	hasGrown := part.log.EndOffset() != part.logEndBefore
 	sourceHasMore := part.logEndBefore < part.HighWatermark
 	mayStillFail := p.appendFailed && sourceHasMore && !hasGrown // no append has succeeded since the one that failed

@@ -64,6 +64,8 @@ func isSameBatch(own, theirs record.Batch, compacted bool) bool {
 	case own.Magic() < 2 || theirs.Magic() < 2:
 		// The formats 0 and 1 do not show whether compaction has changed a batch. In a compacted topic, assume that it has.
 		return compacted
+	case own.IsGap() && theirs.IsGap(): // the gap here may begin elsewhere (source_gaps.go)
+		return true
 	case !isCleaned(own) && !isCleaned(theirs):
 		return false
 	}

@@ -54,6 +54,8 @@ func nextRun(records []byte, l runLimits) (run, error) {
 			return r, nil
 		case !isFirst && size+len(b) > l.bytes: // the run is full
 			return r, nil
+		case !isFirst && isGap(b): // Partition.skipGap takes it
+			return r, nil
 		}
 		r.gaps = r.gaps || b.BaseOffset() > r.end // whole batches are missing before b
 		if b.Magic() >= 2 {

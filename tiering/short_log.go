@@ -1,0 +1,68 @@
+package tiering
+
+import (
+	"context"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/tiering/inventory"
+)
+
+// A leader that lacks committed records may still have most of its log, for example after an unclean election. An earlier leader
+// may have uploaded the records that it lacks. So before it appends its gap, it looks for them in the table, and then in the store.
+// If they continue its log, it goes on after them, like a leader that has lost its whole log (lost_log.go).
+
+// shortLogPatience is how long such a leader tries. Unlike a lost log, it can do without the remote records, and an operator
+// who has asked for an unclean election needs the partition.
+const shortLogPatience = 30 * time.Second
+
+// continueShortLog lets a short log serve again. loadErr is the error of a round that could not begin.
+func (t *task) continueShortLog(ctx context.Context, r *round, loadErr error) error {
+	var later *inventory.Log
+	err := loadErr
+	if err == nil {
+		search, cancel := context.WithTimeout(ctx, shortLogPatience)
+		later, err = findLaterRecords(search, r)
+		cancel()
+	}
+	switch {
+	case later != nil:
+		return continueAfter(ctx, r, later)
+	case err != nil && (time.Since(t.began) < shortLogPatience || ctx.Err() != nil):
+		return err
+	case err != nil:
+		t.segmentStore.logger.Warn("cannot look for lost records in tiered storage; the partition goes on without them",
+			"partition", t.id.TopicPartition.String(), "err", err)
+	}
+	return localError(t.leadership.ContinueLog(ctx, replica.Continuation{}))
+}
+
+// findLaterRecords returns the log in the store if that has all local records, and later ones. Otherwise it returns nil.
+func findLaterRecords(ctx context.Context, r *round) (*inventory.Log, error) {
+	end := r.log.EndOffset()
+	if r.table.Highest() < end { // the usual case
+		return nil, nil
+	}
+	found, err := findStoredLog(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	_, ownEpoch := r.role.partition.Leader()
+	if found.Next <= end || found.HighestEpoch >= ownEpoch {
+		return nil, nil
+	}
+	// Two logs that have an offset in the same epoch have the same records up to it. The store's log begins after the local one
+	// if an earlier leader has deleted the records in between.
+	storedEpoch, _ := found.Lineage().EpochAt(end - 1)
+	isEmpty := end == r.log.StartOffset()
+	sharesHistory := storedEpoch >= 0 && storedEpoch == r.log.Metadata.EpochAt(end-1)
+	isOutdated := storedEpoch < 0 && found.HighestEpoch >= r.log.Metadata.EpochAt(end-1)
+	if !isEmpty && !sharesHistory && !isOutdated {
+		return nil, nil
+	}
+	later := continuation(r, found)
+	if lacksLocalRecords := found.Start > max(later.Start, r.log.LocalStartOffset()); lacksLocalRecords {
+		return nil, nil
+	}
+	return later, nil
+}
