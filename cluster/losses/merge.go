@@ -91,7 +91,7 @@ func add(stored, added []replicastatus.Loss) []replicastatus.Loss {
 
 // repeats reports whether l is the same loss as a stored one of its subject.
 func repeats(l, stored replicastatus.Loss) bool {
-	if l.Kind == replicastatus.LostOther && l.Detail != stored.Detail { // nothing else may tell two of them apart
+	if l.Detail != stored.Detail { // for example, two relay topics have the same target
 		return false
 	}
 	return stored.Merged.Count == 0 && l.From == stored.From && l.TopicID == stored.TopicID && l.ProducerID == stored.ProducerID
