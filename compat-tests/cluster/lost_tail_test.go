@@ -65,9 +65,13 @@ func startLostTail(t *testing.T, brokers int, replicas []int32, settings ...stri
 		"offsets.topic.num.partitions=3", fmt.Sprint("offsets.topic.replication.factor=", brokers),
 		"share.coordinator.state.topic.num.partitions=3", fmt.Sprint("share.coordinator.state.topic.replication.factor=", brokers),
 		"share.coordinator.state.topic.min.isr=1", "group.share.min.heartbeat.interval.ms=100", "group.share.heartbeat.interval.ms=500",
-		"auto.leader.rebalance.enable=false",
+		"auto.leader.rebalance.enable=false", "transaction.state.log.num.partitions=1", fmt.Sprint("transaction.state.log.replication.factor=", brokers),
 	}})
 	awaitBrokers(t, c)
+	if brokers > 1 { // in a cluster with transactions, a further empty batch follows each gap
+		_, _, err := client(t, c.Addrs(), kgo.TransactionalID("unused")).ProducerID(within(t, time.Minute))
+		require(t, "create the log of transactions", err)
+	}
 	w := &lostTail{t: t, cluster: c, readers: startReaders(t, c.Addrs())}
 	for _, topic := range []string{producerFirst, readersFirst} {
 		createAssigned(t, w.readers.admin, topic, [][]int32{replicas, replicas}, settings...)

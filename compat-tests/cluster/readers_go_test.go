@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"io"
 	"log"
 	"os"
 	"os/exec"
@@ -73,6 +74,11 @@ func (r goReader) run(ctx context.Context) {
 		err = r.readWithSarama(ctx, sarama.V0_10_2_2)
 	case "kcat":
 		err = r.readWithKcat(ctx)
+		// librdkafka doubles its fetch size after each response without a record for the application, as with an aborted
+		// transaction. After ten of them, it reports this error at a gap. It then goes on, but kcat ends at any error.
+		for r.quick && err != nil && strings.Contains(err.Error(), "might be too large to fetch") {
+			err = r.readWithKcat(ctx)
+		}
 	case "kcat-0.9":
 		err = r.readWithKcat(ctx, "api.version.request=false", "broker.version.fallback=0.9.0")
 	case "kafka-go":
@@ -177,7 +183,8 @@ func (r goReader) readWithKcat(ctx context.Context, settings ...string) error {
 	cmd := exec.CommandContext(ctx, os.Getenv(goReadersProgram), append(append(args, "-G", r.group), r.topics...)...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	cmd.Stderr = os.Stderr
+	var said strings.Builder
+	cmd.Stderr = io.MultiWriter(os.Stderr, &said)
 	output, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
@@ -189,7 +196,7 @@ func (r goReader) readWithKcat(ctx context.Context, settings ...string) error {
 		r.say("got", lines.Text())
 	}
 	if err := cmd.Wait(); ctx.Err() == nil {
-		return fmt.Errorf("kcat has ended by itself, with the error %v", err)
+		return fmt.Errorf("kcat has ended by itself, with the error %v: %s", err, &said)
 	}
 	return nil
 }

@@ -23,7 +23,12 @@ func TestReadWithoutGaps(t *testing.T) {
 	must(t, l.AppendGap(200, 3))
 	appendTwo(3) // 200
 	const end = 5_000_000_000
-	must(t, l.AppendGap(end, 4))
+	must(t, l.AppendGap(end-1, 4))
+	syncPoint := record.SyncPoint(1700000000000)
+	syncPoint.SetBaseOffset(end - 1)
+	syncPoint.SetLeaderEpoch(4)
+	_, err := l.AppendAsFollower(syncPoint, 4)
+	must(t, err)
 
 	for _, tt := range []struct {
 		from, upTo int64
