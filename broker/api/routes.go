@@ -98,7 +98,7 @@ func (h *handlerSet) recordRoutes() []server.Route {
 		{
 			Key: protocol.ListOffsets, Min: 0, Max: 11, MaxConcurrent: h.maxComputing,
 			Handle: decoded(h.replicas.listOffsets),
-			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Describe)},
+			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Describe), acl.Cluster: acl.SetOf(acl.ClusterAction)},
 		},
 		{
 			Key: protocol.OffsetForLeaderEpoch, Min: 0, Max: 4, MaxConcurrent: h.maxComputing,
