@@ -16,12 +16,12 @@ type committedFilter struct {
 	hasLookedUp bool
 }
 
-// skips reports whether b is a control batch or a gap, or belongs to an aborted transaction. all has all batches of the read.
+// skips reports whether b is a control batch or empty, or belongs to an aborted transaction. all has all batches of the read.
 func (f *committedFilter) skips(b record.Batch, all []byte) (bool, error) {
 	switch {
 	case b.Magic() != 2: // the old formats have no transactions
 		return false, nil
-	case b.IsControl() || b.IsGap():
+	case b.IsControl() || b.Count() == 0:
 		return true, nil
 	case !b.IsTransactional():
 		return false, nil

@@ -101,7 +101,7 @@ func (l *loaded) doubtLostSteps(ctx context.Context, scan *scanner) error {
 		switch {
 		case b.Magic() != 2:
 			earliestMS = l.lastStepMS
-		case b.IsGap() || b.IsControl():
+		case b.Count() == 0 || b.IsControl():
 			return nil
 		default:
 			earliestMS = min(earliestMS, b.MaxTimestamp())

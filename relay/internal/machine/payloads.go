@@ -132,7 +132,7 @@ func (p *payloads) addReadAhead(b record.Batch) error {
 // isWorthCaching reports whether a batch that was read ahead has producers' records that need no decompression. A control batch has
 // such records only if the relay has moved them there, for example so that their old segment can be deleted.
 func isWorthCaching(b record.Batch) bool {
-	if b.Magic() != 2 || b.Codec() != record.None || b.IsGap() {
+	if b.Magic() != 2 || b.Codec() != record.None || b.Count() == 0 {
 		return false
 	}
 	return !b.IsControl() || hasMoves(b)
