@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -63,7 +61,7 @@ func (s *site) checkEndState() {
 			violations = []violation{{noRecovery, fmt.Sprint("the end state cannot be read: ", err)}}
 			continue
 		}
-		violations = slices.DeleteFunc(check(s.history, end), isPending)
+		violations = check(s.history, end)
 		if len(violations) == 0 {
 			return
 		}
@@ -190,10 +188,4 @@ func (s *site) entriesOf(tp protocol.TopicPartition, b record.Batch) (entries []
 		entries = append(entries, entry{place{tp, b.Offset(r)}, c})
 	}
 	return entries
-}
-
-// isPending reports whether the brokers do not keep a rule yet.
-func isPending(v violation) bool {
-	holds := []rule{replicasDiffer, falseReport}
-	return os.Getenv("BLACKOUT_ALL") == "" && !slices.Contains(holds, v.rule)
 }

@@ -116,6 +116,7 @@ func TestEachRuleCanFail(t *testing.T) {
 		{"a copy is missing", func(x example) { x.lose(targetTopic, 0) }, relayCopies},
 		{"its original too", func(x example) { x.lose(targetTopic, 0); x.lose(relayTopic, 0) }, none},
 		{"a second copy", func(x example) { x.write(targetTopic, 1, "original") }, relayCopies},
+		{"a copy has failed", func(x example) { x.write(idleTopic, 0, "original") }, relayCopies},
 		{"a dead letter is lost", func(x example) { x.lose(deadLetterTopic, 0) }, deadLetterMissing},
 		{"the idle topic has a gap", func(x example) { x.gaps = append(x.gaps, span{partitionOf(idleTopic), 0, 9}) }, needlessGap},
 		{"a synced topic loses a record", func(x example) { x.lose(syncedTopic, 0) }, needlessGap},

@@ -26,9 +26,10 @@ const (
 	needlessGap         rule = "needless gap or loss"
 	replicasDiffer      rule = "replicas differ"
 
-	// The waits of a run check these two.
-	noRecovery  rule = "no recovery"
-	stuckClient rule = "client stuck"
+	// These are checked during the run.
+	brokerPanics rule = "broker panics"
+	noRecovery   rule = "no recovery"
+	stuckClient  rule = "client stuck"
 )
 
 type violation struct {
@@ -284,6 +285,9 @@ func (c *checker) checkCopies() {
 	for _, e := range c.end.logs {
 		if e.Topic == relayTopic && !isMarker(e) && !has[sighting{targetTopic, e.value}] {
 			c.fail(relayCopies, "%s of %v has no copy", e.value, e.place)
+		}
+		if e.Topic == idleTopic && !strings.HasPrefix(e.value, idleProducer) {
+			c.fail(relayCopies, "%v is a failed copy", e.place)
 		}
 		if e.Topic == jobsTopic && e.key == poisonKey && !has[sighting{deadLetterTopic, e.value}] {
 			c.fail(deadLetterMissing, "%s of %v", e.value, e.place)

@@ -50,6 +50,7 @@ func newSite(t *testing.T, seed uint64, logger *slog.Logger) *site {
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	p := newPlan(rnd)
 	s := &site{plan: p, rnd: rnd, history: newHistory(p.fault), tripwire: newTripwire()}
+	logger = slog.New(slog.NewMultiHandler(logger.Handler(), panicWatcher{s}))
 	s.Cluster = simulator.New(t, simulator.Config{
 		Brokers: p.brokers, Seed: seed, Logger: logger, Properties: properties(p.brokers), Embedded: p.brokers == 1,
 	})
@@ -107,7 +108,7 @@ func (s *site) prepare() bool {
 	if !s.plan.rests {
 		return true
 	}
-	once := &producer{client: s.newClient("once"), topics: []string{idleTopic}, acks: -1}
+	once := &producer{client: s.newClient(idleProducer), topics: []string{idleTopic}, acks: -1}
 	err := once.step()
 	once.disconnect()
 	time.Sleep(restTime)

@@ -28,6 +28,9 @@ const (
 	deadLetterTopic  = "dlq.jobs"
 )
 
+// idleProducer is the only client that writes to the idle topic. Its values begin with this name.
+const idleProducer = "once"
+
 // readTopics are the topics that consumers read. The others have the queue and the relay as their readers.
 var readTopics = []string{plainTopic, idempotentTopic, syncedTopic, otherSyncedTopic, compactedTopic, idleTopic, targetTopic, deadLetterTopic}
 
