@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -121,6 +122,11 @@ func (d *dispatcher) inspectionIsDue(l *lane, nowMS int64) bool {
 func (d *dispatcher) inspectFirst(l *lane, nowMS int64, e *Effects) (maySend bool, err error) {
 	if l.inspection.finding != nil {
 		isDone, err := d.repairer.apply(l, nowMS, e)
+		if errors.Is(err, errRefusalToCome) {
+			l.inspection.finding = nil
+			d.postponeInspection(l, err, nowMS)
+			return false, nil
+		}
 		if err != nil || !isDone {
 			return false, err
 		}
@@ -181,8 +187,12 @@ func (d *dispatcher) inspected(f *Finding, nowMS int64) {
 		d.runnable = append(d.runnable, l)
 		return
 	}
+	d.postponeInspection(l, f.Err, nowMS)
+}
+
+func (d *dispatcher) postponeInspection(l *lane, cause error, nowMS int64) {
 	l.blameTarget()
-	d.pause(l, fmt.Errorf("find out which copies %s has: %w", f.Target.Topic, f.Err), nowMS)
+	d.pause(l, fmt.Errorf("find out which copies %s has: %w", l.target.Topic, cause), nowMS)
 	if d.state.Queues.Get(l.target) == nil { // no copy is late
 		delete(d.failing, l)
 		l.failingSinceMS = 0

@@ -19,11 +19,13 @@ const staleMS = 1000
 // The lane waits in d.committing until the high watermark of that log has passed the note.
 func (d *dispatcher) release(highWatermark, nowMS int64, e *Effects) {
 	isCommitted := func(l *lane) bool { return l.awaitedHighWatermark <= highWatermark }
+	// A batch must not overtake copies that its target has lost. Lanes can share a batch, so all of them begin again then.
+	mustInspect := slices.ContainsFunc(d.committing, func(l *lane) bool { return !l.inspection.isCurrent })
 	for _, l := range d.committing {
 		if !isCommitted(l) {
 			continue
 		}
-		if nowMS-l.builtMS > staleMS { // too old; build it again
+		if isTooOld := nowMS-l.builtMS > staleMS; isTooOld || mustInspect { // build it again
 			l.uncountBatch()
 			l.built = builtBatch{}
 			d.runnable = append(d.runnable, l)

@@ -111,13 +111,12 @@ func Load(ctx context.Context, cfg Config, nowMS int64) (*Machine, error) {
 		awaitsInspection: m.dispatcher.awaitsInspection,
 	}
 	m.dispatcher.repairer = &repairer{
-		limits:       cfg.Limits,
-		state:        s,
-		journal:      m.journal,
-		cleaner:      m.cleaner,
-		timers:       m.timers,
-		history:      &history{scan: scanner{log: cfg.Log}},
-		failedBefore: map[copyID]bool{},
+		limits:  cfg.Limits,
+		state:   s,
+		journal: m.journal,
+		cleaner: m.cleaner,
+		timers:  m.timers,
+		history: &history{scan: scanner{log: cfg.Log}},
 	}
 	if m.Lost != 0 { // store the state without what was lost
 		err = m.journal.writeCheckpoint(nowMS)

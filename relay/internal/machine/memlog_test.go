@@ -13,6 +13,7 @@ type memLog struct {
 	batches      []record.Batch
 	start, end   int64
 	committed    int64
+	endAtTrim    int64 // the log is synced up to here
 	openSince    int64 // the first offset of the open transaction, or −1
 	aborted      []Aborted
 	segmentBytes int64
@@ -119,6 +120,7 @@ func (l *memLog) truncate(offset int64) {
 }
 
 func (l *memLog) moveStart(offset int64) {
+	l.endAtTrim = l.end
 	l.start, l.batches = offset, l.batches[l.index(offset):]
 	l.sealed = slices.DeleteFunc(l.sealed, func(s Segment) bool { return s.End <= offset })
 }

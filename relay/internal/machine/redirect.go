@@ -42,9 +42,7 @@ func (d *dispatcher) redirect(l *lane, q *state.Queue, nowMS int64) (done bool, 
 			return false, err
 		}
 		d.state.Queues.Pop(q, 1)
-		failedCopy := copyID{source: m.sourceOffset, Label: state.Label{Kind: failureKind, AtFault: topic}}
 		switch {
-		case goesToFailedTopic && d.repairer.failedBefore[failedCopy]: // a lost step has written it
 		case goesToFailedTopic:
 			d.router.fail(&m, failureKind, topic) // queues a failed copy, which names topic as the target at fault
 		case changesTopic:

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -17,9 +18,6 @@ type repairer struct {
 	cleaner *cleaner
 	timers  *timers
 	history *history
-
-	// failedBefore has the failed copies that lost steps have written. The refusals that made them are still to come.
-	failedBefore map[copyID]bool
 }
 
 // repair is the plan for one target.
@@ -75,6 +73,9 @@ func (r *repairer) plan(l *lane, f *Finding, nowMS int64) (*repair, error) {
 		return nil, err
 	}
 	defer r.history.release()
+	if err := r.checkRefusals(f); err != nil {
+		return nil, err
+	}
 	p := &repair{}
 	if err := r.planReceipts(p, chain, f); err != nil {
 		return nil, err
@@ -87,6 +88,43 @@ func (r *repairer) plan(l *lane, f *Finding, nowMS int64) (*repair, error) {
 	}
 	slices.SortFunc(p.present, func(a, b state.Written) int { return cmp.Compare(a.Offset, b.Offset) })
 	return p, nil
+}
+
+// errRefusalToCome asks for a later inspection.
+var errRefusalToCome = errors.New("it has failed copies of records that still wait for their targets")
+
+// checkRefusals fails with errRefusalToCome if a lost step has written a failed copy, and the target at fault has not refused
+// the record again yet. Only then is the failed copy queued, so that it can be taken out.
+func (r *repairer) checkRefusals(f *Finding) error {
+	if f.SinceMS == 0 {
+		return nil
+	}
+	refused := map[string]map[int64]bool{} // the originals by the topic at fault
+	for id := range f.offsets {
+		if id.AtFault == "" || id.AtFault == f.Target.Topic {
+			continue
+		}
+		if refused[id.AtFault] == nil {
+			refused[id.AtFault] = map[int64]bool{}
+		}
+		refused[id.AtFault][id.source] = true
+	}
+	for q := range r.state.Queues.All() {
+		sources := refused[q.Target.Topic]
+		if sources == nil {
+			continue
+		}
+		for _, c := range q.Copies {
+			source, err := r.history.sourceOf(c.Location)
+			if err != nil {
+				return err
+			}
+			if sources[source] && c.Kind() == state.Routed {
+				return errRefusalToCome
+			}
+		}
+	}
+	return nil
 }
 
 // planReceipts finds the copies that lie beyond the end of their leader epoch. They are not certainly lost: if this broker has
@@ -201,11 +239,6 @@ func (r *repairer) carryOut(l *lane, f *Finding, p *repair, nowMS int64) (err er
 	}
 	if !p.keepsOpenBatch {
 		l.restart() // the target expects another sequence number than the lane
-	}
-	for id := range f.offsets {
-		if f.SinceMS > 0 && id.AtFault != "" {
-			r.failedBefore[id] = true
-		}
 	}
 	return r.journal.saveAtOnce(nowMS)
 }

@@ -29,6 +29,13 @@ func TestWalkWithDuplicates(t *testing.T) {
 const shortWindowMS = 3000
 
 func runWalk(t *testing.T, random *randomwalk.Walk, windowMS int64) {
+	w := newWalk(t, random, windowMS)
+	w.Repeat(2000, w.act)
+	w.finish()
+	w.check()
+}
+
+func newWalk(t *testing.T, random *randomwalk.Walk, windowMS int64) *walk {
 	w := &walk{Walk: random, restless: random.Seed%4 == 0, windowMS: windowMS}
 	if w.restless && testing.Short() {
 		t.Skip("a new leader after every step takes ten times as long")
@@ -40,9 +47,7 @@ func runWalk(t *testing.T, random *randomwalk.Walk, windowMS int64) {
 	w.limits = Limits{WorkBytes: 200 + w.Rand.IntN(4000), ChangeBytes: 20 + w.Rand.IntN(500), Batch: 2000, LargeBatch: 1000, Checkpoint: 3000, TickMS: 1 + w.Rand.Int64N(20)}
 	w.pressure.Cached = w.Seed%3 == 0
 	w.load()
-	w.Repeat(2000, w.act)
-	w.finish()
-	w.check()
+	return w
 }
 
 const strictBytes = 600
