@@ -23,6 +23,7 @@ func TestCommitsShareAnAppend(t *testing.T) {
 		defer l.stop()
 		log.Hold(true)
 		first := l.commit(commitOf(g, 1, 1))
+		synctest.Wait()
 		var others []<-chan struct{}
 		for i := range int64(10) {
 			others = append(others, l.commit(commitOf(g, 2+i)))
@@ -69,6 +70,7 @@ func TestBatchesHaveALimit(t *testing.T) {
 		g := groupIn(1)
 		log.Hold(true)
 		l.commit(commitOf(g, 1))
+		synctest.Wait()
 		var all []<-chan struct{}
 		for i := range int64(10) {
 			all = append(all, l.commit(commitOf(g, 2+i)))
@@ -113,6 +115,7 @@ func TestCommitTimesOut(t *testing.T) {
 		c, next := commitOf(g, 1), commitOf(g, 2)
 		began := time.Now()
 		done := l.commit(c)
+		synctest.Wait()
 		nextDone := l.commit(next)
 		<-done
 		is(t, "commit", c.Offsets[0].Err, kerr.RequestTimedOut)

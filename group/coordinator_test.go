@@ -130,7 +130,9 @@ func TestResignation(t *testing.T) {
 			onWay.Group += "x"
 		}
 		inLine.Group = onWay.Group
-		first, second := l.commit(onWay), l.commit(inLine)
+		first := l.commit(onWay)
+		synctest.Wait()
+		second := l.commit(inLine)
 		l.c.RoleChanged(role(1, notLeader, 4)) // old news
 		synctest.Wait()
 		if len(join) != 0 || isDone(first) {

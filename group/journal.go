@@ -82,11 +82,8 @@ func (j *journal) add(key, value []byte) {
 	j.push(key, value)
 }
 
-// addSynced is like add, but the record's write survives a power failure.
-func (j *journal) addSynced(key, value []byte) {
-	j.add(key, value)
-	j.queue[len(j.queue)-1].synced = true
-}
+// syncNewest makes the record that was just added survive a power failure, and with it all earlier ones.
+func (j *journal) syncNewest() { j.queue[len(j.queue)-1].synced = true }
 
 // mayDelay reports whether addLater may be called. That is so if the queue is empty or has only
 // delayed records.

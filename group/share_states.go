@@ -52,8 +52,8 @@ func (states *shareStates) isInitializingNewPartitions() bool {
 // decides where the group begins in partitions that are created later.
 func (s *shareMembership) writePartitionList() {
 	s.states.recount()
-	value := encodeSharePartitions(s.states.listedTopics, s.states.missingTopics...)
-	s.journal.addSynced(groupKey(keySharePartitions, s.groupID), value)
+	s.journal.add(groupKey(keySharePartitions, s.groupID), encodeSharePartitions(s.states.listedTopics, s.states.missingTopics...))
+	s.journal.syncNewest()
 }
 
 // forgetDeletedTopics moves the topics that no longer exist from the listed partitions to the

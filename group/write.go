@@ -30,7 +30,7 @@ func (w *offsetsWrite) Size() (n int) {
 
 func (w *offsetsWrite) Kind() coordinator.Kind {
 	if w.Producer == nil { // the commit is not part of a transaction
-		return coordinator.Kind{}
+		return coordinator.Kind{Synced: w.isFirst}
 	}
 	return coordinator.Kind{Transactional: true, ProducerID: w.Producer.ID, ProducerEpoch: w.Producer.Epoch}
 }
@@ -70,7 +70,15 @@ func (w *metadataWrite) Size() int {
 	return n
 }
 
-func (w *metadataWrite) Kind() coordinator.Kind { return coordinator.Kind{} }
+// Kind syncs a group with static members, for the reason given at consumerMembership.writeProfile.
+func (w *metadataWrite) Kind() coordinator.Kind {
+	for i := range w.value.members {
+		if w.value.members[i].instanceID != nil {
+			return coordinator.Kind{Synced: true}
+		}
+	}
+	return coordinator.Kind{}
+}
 
 func (w *metadataWrite) AppendTo(b *coordinator.BatchBuilder) {
 	b.Key = appendGroupKey(b.Key[:0], w.group)
