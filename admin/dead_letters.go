@@ -10,20 +10,20 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 // A share group can copy the records that it gives up to a dead letter topic. These copies are the "letters". A "resend" is a run of
 // the command that sends letters back to their original topics. This file finds the letters that have not been resent yet.
 
-const positionPrefix = "gracchus.resend."
-
 // PositionGroup returns the name of the consumer group that tracks the resending of a share group's dead letters. Its
 // committed offsets are the positions in the dead letter topic up to which letters were resent. The name is also the
 // transactional id of the resend.
-func PositionGroup(shareGroup string) string { return positionPrefix + shareGroup }
+func PositionGroup(shareGroup string) string { return sharestatus.ResendPrefix + shareGroup }
 
 // IsPositionGroup reports whether a group has the name of a [PositionGroup].
-func IsPositionGroup(group string) bool { return strings.HasPrefix(group, positionPrefix) }
+func IsPositionGroup(group string) bool { return strings.HasPrefix(group, sharestatus.ResendPrefix) }
 
 // Counted is the number of offsets in a dead letter topic that were not resent yet, or an error.
 type Counted struct {

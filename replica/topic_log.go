@@ -48,7 +48,7 @@ func (p *Partition) appendForCoordinator(batch record.Batch, req AppendRequest, 
 		return
 	}
 	if batch.WantsSync() { // the followers see the same mark, and sync before their next fetch
-		if err := p.syncAsLeader(r.LastOffset + 1); err != nil {
+		if err := p.SyncAsLeader(r.LastOffset + 1); err != nil {
 			done(-1, err)
 			return
 		}
@@ -64,8 +64,8 @@ func (p *Partition) appendForCoordinator(batch record.Batch, req AppendRequest, 
 	done(r.BaseOffset, nil)
 }
 
-// syncAsLeader syncs the records below upTo. Errors are those of Partition.Log and Partition.Append.
-func (p *Partition) syncAsLeader(upTo int64) error {
+// SyncAsLeader syncs the records below upTo. Errors are those of Partition.Log and Partition.Append.
+func (p *Partition) SyncAsLeader(upTo int64) error {
 	log, err := p.Log()
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
@@ -110,6 +112,10 @@ func (p *produceCall) appendTo(
 	// batch.
 	p.appendOptions.RetryExpected = p.retries.awaitsEarlierBatch(p.batch())
 	result, err := part.Append(p.req.records, p.appendOptions)
+	if err == nil && bytes.HasPrefix(p.req.transactionalID, []byte(sharestatus.ResendPrefix)) {
+		// The transaction also marks these dead letters as sent back. If a power failure took only the records, their jobs would vanish.
+		err = part.SyncAsLeader(result.LastOffset + 1)
+	}
 	if err == nil {
 		p.retries.remove(p.batch())
 	}

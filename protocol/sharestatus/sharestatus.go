@@ -13,6 +13,9 @@ package sharestatus
 // ConfigName is the name under which DescribeConfigs returns the report.
 const ConfigName = "gracchus.share.status"
 
+// ResendPrefix and the name of a share group form the transactional id with which its dead letters are sent back.
+const ResendPrefix = "gracchus.resend."
+
 // The values of the label "state" in metrics. They correspond to the fields of Partition with the same names.
 const (
 	Ready          = "ready"

@@ -14,9 +14,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 // losesAll is a source of randomness with which a crash of a disk keeps nothing that was not synced.
@@ -209,6 +211,143 @@ func TestDeadLettersSurviveAPowerFailure(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestResentLettersSurviveAPowerFailure(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, 1, nil, simulator.Brokers(3))
+		producer := c.newClient((&deadletters.Resender{Group: "g"}).ProducerOptions()...)
+		c.must(producer.BeginTransaction())
+		c.must(producer.ProduceSync(c.ctx, kgo.StringRecord("0"), kgo.StringRecord("1")).FirstErr())
+		c.must(producer.EndTransaction(c.ctx, kgo.TryCommit))
+		c.losePower()
+		c.produce(2, 1, 0)
+		var after runs
+		c.work(1, after.accept)
+		c.wantRuns(&after, 0, 2)
+	})
+}
+
+// afterGap is the first offset after the gap of loseTail.
+const afterGap = 5_000_000_000
+
+// loseTail cuts the power of the only broker, and makes the gap in jobs as large as after several unclean elections.
+func (c *cluster) loseTail() {
+	c.Helper()
+	c.losePower()
+	c.end("jobs")
+	log, _ := c.Nodes[0].Broker().Parts().Store.Log(protocol.TopicPartition{Topic: "jobs"})
+	epoch, _ := log.Metadata.LatestEpoch()
+	c.must(log.AppendGap(afterGap, epoch))
+	c.StopBroker(1)
+	c.StartBroker(1)
+}
+
+// produceKeys produces one batch with a record for each key.
+func (c *cluster) produceKeys(keys ...string) {
+	c.Helper()
+	client := c.newClient(kgo.ProducerLinger(time.Second))
+	defer client.Close()
+	var records []*kgo.Record
+	for _, key := range keys {
+		records = append(records, kgo.KeyStringRecord(key, key))
+	}
+	c.must(client.ProduceSync(c.ctx, records...).FirstErr())
+}
+
+// The lost jobs wait for a retry, for their dead letters and for their keys, and one is in flight.
+func TestLostJobsHoldUpNothing(t *testing.T) {
+	t.Parallel()
+	for _, order := range []string{"none", "key"} {
+		t.Run(order, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := start(t, 1, nil, simulator.Property("errors.deadletterqueue.auto.create.topics.enable", "true"))
+				c.configure("gracchus.order="+order, "gracchus.retry.backoff.ms=3600000", "errors.deadletterqueue.topic.name=dlq.jobs")
+				c.subscribe("jobs")
+				c.produceKeys("kept")
+				c.sync("jobs")
+				c.produceKeys("retry", "held", "dead", "done")
+				m := c.member("m", 1, 2)
+				m.fetch(m.fetchRequest(), "0-4×1")
+				_, err := c.admin.CreateTopic(c.ctx, 1, 1, nil, "dlq.jobs") // it refuses dead letters
+				c.must(err)
+				m.acknowledge(false, acks(0, 1, release), 0)
+				m.acknowledge(false, acks(3, 4, reject, accept), 0)
+				c.sync(protocol.ShareGroupStateTopic)
+				c.loseTail()
+
+				c.produceKeys("retry", "held", "dead")
+				m = c.member("m", 1, 2)
+				m.fetch(m.fetchRequest(), fmt.Sprintf("%d-%d×1", afterGap, afterGap+2))
+				m.acknowledge(false, acks(afterGap, afterGap+2, accept), 0)
+				got := c.status(c.client, 1)[0]
+				got.NextRetryMS = 0
+				if want := (sharestatus.Partition{Topic: "jobs", EndOffset: afterGap + 3, Waiting: 1, Accepted: 3}); got != want {
+					t.Errorf("the status is %+v, want %+v", got, want)
+				}
+			})
+		})
+	}
+}
+
+func TestGapCountsTowardsNoLimit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, 1, nil)
+		c.subscribe("jobs")
+		c.produceKeys("a")
+		c.sync("jobs")
+		c.loseTail()
+		c.produceKeys("b")
+		c.produceKeys("c")
+		wantJobs := func() {
+			t.Helper()
+			var offsets []int64
+			for _, j := range c.Nodes[0].Broker().Parts().Shares.Peek(c.ctx, "g", &sharestatus.JobsQuery{Topic: "jobs", Limit: 10}).Jobs {
+				offsets = append(offsets, j.Offset)
+			}
+			if want := []int64{0, afterGap, afterGap + 1}; !slices.Equal(offsets, want) {
+				t.Errorf("the jobs are %v, want %v", offsets, want)
+			}
+		}
+		wantJobs()
+		m := c.member("m", 1, 2)
+		for _, offset := range []int64{0, afterGap, afterGap + 1} { // the member keeps each job
+			req := m.fetchRequest()
+			req.MaxRecords, req.MaxWaitMillis = 1, 1000
+			m.fetch(req, fmt.Sprintf("%d-%d×1", offset, offset))
+			wantJobs()
+			if lag := c.status(c.client, 1)[0].Lag(); lag != 3 {
+				t.Errorf("the leader reports a lag of %d, want 3", lag)
+			}
+		}
+	})
+}
+
+func TestJobsExpireBehindAGap(t *testing.T) {
+	t.Parallel()
+	for _, order := range []string{"none", "key"} {
+		t.Run(order, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := start(t, 1, nil, simulator.Property("errors.deadletterqueue.auto.create.topics.enable", "true"))
+				c.configure("gracchus.order="+order, "gracchus.message.ttl.ms=20000", "errors.deadletterqueue.topic.name=dlq.jobs")
+				var offsets kadm.Offsets
+				offsets.AddOffset("jobs", 0, 0, -1)
+				_, err := c.admin.AlterShareGroupOffsets(c.ctx, "g", offsets)
+				c.must(err)
+				c.produceKeys("a")
+				c.sync("jobs")
+				c.produceKeys("a")
+				c.loseTail()
+				c.produceKeys("a")
+				time.Sleep(40 * time.Second)
+				if got := c.status(c.client, 1)[0]; got.StartOffset != afterGap+1 || got.Lost != 0 || c.end("dlq.jobs") != 2 {
+					t.Errorf("the status is %+v, and there are %d dead letters, want 2", got, c.end("dlq.jobs"))
+				}
+			})
+		})
+	}
 }
 
 // The coordinator of the group stays, and the state is gone, as after an unclean election in __share_group_state.
