@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
@@ -36,6 +37,7 @@ type PartitionLag struct {
 	Committed int64        // negative if there is none
 	End       int64        // the high watermark, or diagnose.Unknown
 	Member    *GroupMember // nil if nobody reads the partition
+	inGaps    int64        // how many offsets from Committed to End have no record, because a loss has left a gap
 }
 
 // Lag returns how far the committed offset is behind the end, or [diagnose.Unknown].
@@ -43,7 +45,7 @@ func (p PartitionLag) Lag() int64 {
 	if p.Committed < 0 || p.End < 0 {
 		return diagnose.Unknown
 	}
-	return max(p.End-p.Committed, 0)
+	return max(p.End-p.Committed-p.inGaps, 0)
 }
 
 // Compare sorts by topic and partition.
@@ -65,8 +67,9 @@ func (g GroupLag) IsPartial() bool { return !g.complete || len(g.Uncommitted) > 
 
 // Lags returns one GroupLag for each consumer group, in the order of groups, and with sorted partitions. The number of
 // requests does not grow with the number of groups. The error says why the ends of some partitions are unknown.
-func Lags(ctx context.Context, client *kadm.Client, groups ...Group) (lags []GroupLag, err error) {
-	committed := client.FetchManyOffsets(ctx, Names(groups)...)
+func Lags(ctx context.Context, client *kgo.Client, groups ...Group) (lags []GroupLag, err error) {
+	admin := kadm.NewClient(client)
+	committed := admin.FetchManyOffsets(ctx, Names(groups)...)
 	topics := kadm.TopicsSet{}
 	for _, g := range groups {
 		fetched, found := committed[g.Name]
@@ -87,13 +90,14 @@ func Lags(ctx context.Context, client *kadm.Client, groups ...Group) (lags []Gro
 	const topicsPerRequest = 5000
 	logs := newLagLogs() // collects the start and end offsets of the partitions
 	for some := range progress.Chunks(ctx, "reading the ends of topics", topics.Topics(), topicsPerRequest) {
-		logs.add(ListLogs(ctx, client, some...))
+		logs.add(ListLogs(ctx, admin, some...))
 	}
 	for i := range lags {
 		lag := &lags[i]
 		lag.complete = lag.Err == nil && committed[groups[i].Name].Fetched.Ok()
 	}
 	logs.fillIn(lags) // sets End and Uncommitted, and clears complete if an end is missing
+	leaveOutGaps(ctx, client, lags)
 	return lags, logs.err
 }
 
@@ -130,7 +134,7 @@ func isDeleted(err error) bool {
 
 // TotalLags returns the lag of groups of all types, by name. It leaves out a group if a part of its lag is unknown.
 // uncommitted counts the groups whose lag leaves out partitions without a committed offset.
-func TotalLags(ctx context.Context, client *kadm.Client, groups []Group) (totals map[string]int64, uncommitted int) {
+func TotalLags(ctx context.Context, client *kgo.Client, groups []Group) (totals map[string]int64, uncommitted int) {
 	totals = map[string]int64{}
 	for some := range GroupsInParts(ctx, groups) {
 		uncommitted += addTotalLags(ctx, client, some, totals)
@@ -145,7 +149,7 @@ func GroupsInParts(ctx context.Context, groups []Group) iter.Seq[[]Group] {
 }
 
 // addTotalLags does the work of TotalLags for one part of the groups.
-func addTotalLags(ctx context.Context, client *kadm.Client, groups []Group, totals map[string]int64) (uncommitted int) {
+func addTotalLags(ctx context.Context, client *kgo.Client, groups []Group, totals map[string]int64) (uncommitted int) {
 	consumers, queues := SplitGroups(groups)   // queues are share groups, whose lag the brokers compute
 	lags, _ := Lags(ctx, client, consumers...) // an error also shows in lag.complete
 	for i, lag := range lags {
@@ -159,7 +163,7 @@ func addTotalLags(ctx context.Context, client *kadm.Client, groups []Group, tota
 	if len(queues) == 0 {
 		return uncommitted
 	}
-	described, _ := client.DescribeShareGroupOffsets(ctx, Names(queues)...) // after an error, some groups are missing
+	described, _ := kadm.NewClient(client).DescribeShareGroupOffsets(ctx, Names(queues)...) // after an error, some groups are missing
 	for name, g := range described {
 		var total int64
 		complete := g.Err == nil

@@ -62,6 +62,7 @@ func LagsAt(
 		logs.fail(lags[i].offsetErr)
 	}
 	logs.fillIn(lags) // gives each partition its end offset
+	leaveOutGaps(ctx, client, lags)
 	return lags, logs.err
 }
 

@@ -84,7 +84,7 @@ func failSecondOffset(resp kmsg.Response) {
 
 func TestOffsetWithAnErrorIsNotUncommitted(t *testing.T) {
 	mock := &admintest.Cluster{Size: admintest.Size{Brokers: 3, Topics: 1, PartitionsPerTopic: 2, Groups: 1}, Amend: failSecondOffset}
-	lags, err := Lags(t.Context(), kadm.NewClient(startMock(t, mock)), Group{Name: "group-000000"})
+	lags, err := Lags(t.Context(), startMock(t, mock), Group{Name: "group-000000"})
 	if lag := lags[0]; err != nil || lag.Total() != 10 || !lag.IsPartial() || len(lag.Uncommitted) > 0 {
 		t.Errorf("got %+v and the error %v", lag, err)
 	}

@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -87,7 +86,7 @@ func TestLagsOfManyGroupsAreReadInParts(t *testing.T) {
 	}
 	client := connectToMock(t, c)
 	groups, err := ListGroups(t.Context(), client)
-	totals, _ := TotalLags(t.Context(), kadm.NewClient(client), groups)
+	totals, _ := TotalLags(t.Context(), client, groups)
 	if err != nil || len(totals) != c.Groups || totals["group-002599"] != 20 || fetches.Load() != 2*3 || c.Requests() > 50 {
 		t.Errorf("%d lags from %d requests for offsets: %v", len(totals), fetches.Load(), err)
 	}

@@ -159,6 +159,7 @@ func (p *parts) routes() ([]server.Route, error) {
 		GroupLimits:  p.configs.Groups().Limits,
 		CatchUp:      p.configs.Watcher().CatchUp,
 		EndOffsets:   p.lags.FetchEnds,
+		Gaps:         p.lags.Gaps,
 		Tokens:       p.tokens,
 		Metrics:      p.metrics,
 		Logger:       p.levels.Logger(apiLogger),

@@ -8,6 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/internal/sys/yield"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
 // committed is a copy of the committed offsets of all groups, sorted by group and partition. Its list of offsets has no
@@ -15,8 +16,9 @@ import (
 type committed struct {
 	groups     []committedGroup
 	offsets    []committedOffset
-	partitions []committedPartition            // each partition once
-	indexes    map[protocol.TopicPartition]int // the index of each partition in partitions
+	partitions []committedPartition                    // each partition once
+	indexes    map[protocol.TopicPartition]int         // the index of each partition in partitions
+	gaps       map[protocol.TopicPartition]record.Gaps // set by the caller, for the partitions of the method lagging
 }
 
 type committedGroup struct {
@@ -83,6 +85,16 @@ func (c *committed) topicPartitions() []protocol.TopicPartition {
 	return all
 }
 
+// lagging returns the partitions in which a lag may include a gap. ends is as in the method lags.
+func (c *committed) lagging(ends []int64) (partitions []protocol.TopicPartition) {
+	for i, p := range c.partitions {
+		if mayHaveGap(p.oldest, ends[i]) {
+			partitions = append(partitions, p.TopicPartition)
+		}
+	}
+	return partitions
+}
+
 // lags iterates over the lag of each offset, with the index of its partition. ends has the high watermark of each partition
 // at that index, or Unknown.
 func (c *committed) lags(ends []int64) iter.Seq2[int, Lag] {
@@ -98,7 +110,7 @@ func (c *committed) lags(ends []int64) iter.Seq2[int, Lag] {
 					Lag:            Unknown,
 				}
 				if ends[o.partition] != Unknown {
-					l.setEnd(ends[o.partition])
+					l.setEnd(ends[o.partition], c.gaps[l.TopicPartition])
 				}
 				if !yield(o.partition, l) {
 					return

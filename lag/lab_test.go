@@ -27,10 +27,12 @@ type lab struct {
 	t   *testing.T
 	log *coordinatortest.Log
 
-	mu       sync.Mutex
-	ends     map[string]int64        // of all partitions of a topic
-	delays   map[int32]time.Duration // how long a leader takes for each partition of a request
-	requests map[int32]int
+	mu          sync.Mutex
+	ends        map[string]int64        // of all partitions of a topic
+	delays      map[int32]time.Duration // how long a leader takes for each partition of a request
+	requests    map[int32]int
+	gaps        string // the report on each topic, or "" for none
+	gapRequests int
 }
 
 func newLab(t *testing.T) *lab {
@@ -98,6 +100,9 @@ func (l *lab) commit(id, topic string, partitions int32, offset int64) {
 
 // Send responds to ListOffsets as a leader.
 func (l *lab) Send(ctx context.Context, to peer.Target, req kmsg.Request) (kmsg.Response, error) {
+	if describe, ok := req.(*kmsg.DescribeConfigsRequest); ok {
+		return l.describeGaps(describe), nil
+	}
 	resp, delay := &kmsg.ListOffsetsResponse{}, time.Duration(0)
 	l.mu.Lock()
 	l.requests[to.Broker]++
@@ -111,6 +116,21 @@ func (l *lab) Send(ctx context.Context, to peer.Target, req kmsg.Request) (kmsg.
 	}
 	l.mu.Unlock()
 	return resp, async.Sleep(ctx, delay)
+}
+
+func (l *lab) describeGaps(req *kmsg.DescribeConfigsRequest) kmsg.Response {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.gapRequests++
+	resp := &kmsg.DescribeConfigsResponse{}
+	for _, r := range req.Resources {
+		out := kmsg.DescribeConfigsResponseResource{ResourceType: r.ResourceType, ResourceName: r.ResourceName}
+		if l.gaps != "" {
+			out.Configs = []kmsg.DescribeConfigsResponseResourceConfig{{Name: r.ConfigNames[0], Value: new(l.gaps)}}
+		}
+		resp.Resources = append(resp.Resources, out)
+	}
+	return resp
 }
 
 // samples returns the lines of the samples that write writes.

@@ -8,6 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
@@ -20,14 +21,14 @@ type Lag struct {
 	protocol.TopicPartition
 	Committed int64
 	// End is the high watermark of the partition. Lag is the number of offsets from
-	// Committed to End, and never below 0. Both are Unknown if the partition's leader has
+	// Committed to End that are in no gap, and never below 0. Both are Unknown if the partition's leader has
 	// not responded.
 	End, Lag int64
 }
 
-func (l *Lag) setEnd(end int64) {
+func (l *Lag) setEnd(end int64, gaps record.Gaps) {
 	l.End = end
-	l.Lag = max(end-l.Committed, 0)
+	l.Lag = gaps.Between(l.Committed, end)
 }
 
 // Reporter reports the lag of the groups that this broker coordinates. The reports of all
@@ -38,6 +39,8 @@ type Reporter struct {
 	Peers  peer.Sender
 	// Replicas gives the offsets of the partitions that this broker leads, which saves a request. It may be nil.
 	Replicas *replica.Replicas
+
+	gapCache gapCache
 }
 
 // Report returns the lag of every group in every partition with a committed offset, sorted
@@ -55,6 +58,7 @@ func (r *Reporter) Report(ctx context.Context) []Lag {
 	for i, p := range offsets.partitions {
 		endsByIndex[i] = endsByPartition[p.TopicPartition]
 	}
+	offsets.gaps = r.Gaps(ctx, offsets.lagging(endsByIndex))
 	var lags []Lag
 	for _, l := range offsets.lags(endsByIndex) {
 		lags = append(lags, l)

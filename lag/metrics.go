@@ -9,6 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
@@ -81,6 +82,7 @@ func (m *Metrics) newScrape(c *committed, answers map[protocol.TopicPartition]an
 			s.ends[i] = end.value
 		}
 	}
+	c.gaps = m.Reporter.gapsForScrape(c.lagging(s.ends), answers)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.histories == nil {
@@ -88,6 +90,13 @@ func (m *Metrics) newScrape(c *committed, answers map[protocol.TopicPartition]an
 	}
 	s.histories = m.histories.update(c.partitions, answers)
 	return s
+}
+
+// gapsForScrape is Gaps, but does not wait for a leader whose end is late already.
+func (r *Reporter) gapsForScrape(
+	partitions []protocol.TopicPartition, ends map[protocol.TopicPartition]answer[int64],
+) map[protocol.TopicPartition]record.Gaps {
+	return r.gaps(context.Background(), partitions, func(tp protocol.TopicPartition) bool { return !ends[tp].stale })
 }
 
 // lagProblems counts the lags that a scrape could not bring up to date.
@@ -144,9 +153,15 @@ func (s *scrape) write(w *metrics.Writer) {
 		"It is 0 if the group has read all.")
 	for partition, l := range lags {
 		if l.Lag != Unknown {
-			s.writeSample(w, l.Group, partition, s.histories[partition].delay(s.at, l).Milliseconds())
+			s.writeSample(w, l.Group, partition, s.histories[partition].delay(s.at, s.afterGap(l)).Milliseconds())
 		}
 	}
+}
+
+// afterGap moves a committed offset out of a gap, to the record that the group reads next.
+func (s *scrape) afterGap(l Lag) Lag {
+	l.Committed = s.committed.gaps[l.TopicPartition].Skip(l.Committed)
+	return l
 }
 
 // writeSample writes a sample of a group, and of the partition with that index.

@@ -43,14 +43,15 @@ func (m *QueueMetrics) readQueues() ([]Queue, lagProblems) {
 	ends := make(chan map[protocol.TopicPartition]answer[int64], 1)
 	go func() { ends <- m.endPoll.ask(slices.Collect(maps.Keys(partitionSet)), m.Reporter.askEnds) }()
 	summaries := m.summaryPoll.ask(slices.Collect(maps.Keys(lags)), m.Reporter.askSummaries)
-	problems := completeQueues(lags, <-ends, summaries)
+	problems := m.Reporter.completeQueues(lags, <-ends, summaries)
 	return queues, problems
 }
 
 // completeQueues sets the lags for which both the partition's end and the coordinator's summary are known. It counts the lags
 // that are missing, and those that are stale: computed from a response to an earlier scrape.
-func completeQueues(lags map[state.Key]*Lag, ends map[protocol.TopicPartition]answer[int64],
+func (r *Reporter) completeQueues(lags map[state.Key]*Lag, ends map[protocol.TopicPartition]answer[int64],
 	summaries map[state.Key]answer[state.Summary]) (problems lagProblems) {
+	complete := map[*Lag]state.Summary{}
 	for key, l := range lags {
 		end, hasEnd := ends[l.TopicPartition]
 		summary, hasSummary := summaries[key]
@@ -58,9 +59,11 @@ func completeQueues(lags map[state.Key]*Lag, ends map[protocol.TopicPartition]an
 		stale := end.stale || summary.stale
 		problems.count(1, known, stale) // one lag
 		if known {
-			l.setFromSummary(end.value, summary.value)
+			l.End = end.value
+			complete[l] = summary.value
 		}
 	}
+	setQueueLags(complete, r.gapsForScrape(laggingQueuePartitions(complete), ends))
 	return problems
 }
 

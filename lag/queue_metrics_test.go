@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/share/state"
@@ -26,7 +27,7 @@ func TestQueueMetricsWithoutResponse(t *testing.T) {
 				keys = append(keys, state.Key{Group: "g", Partition: n})
 				lags[keys[n]], ends[q.Lags[n].TopicPartition] = &q.Lags[n], answer[int64]{value: 10, at: time.Now()}
 			}
-			missed := completeQueues(lags, ends, summaries.ask(keys, func(keys []state.Key, respond func(state.Key, state.Summary, bool)) {
+			missed := (&Reporter{View: cluster.NewView()}).completeQueues(lags, ends, summaries.ask(keys, func(keys []state.Key, respond func(state.Key, state.Summary, bool)) {
 				for _, key := range keys {
 					respond(key, state.Summary{StartOffset: starts[key.Partition]}, starts[key.Partition] != Unknown)
 				}

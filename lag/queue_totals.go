@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
@@ -72,14 +71,9 @@ func (r *QueueReporter) reports(ctx context.Context, groupsByLeader map[int32][]
 		found.add(leaderGroup{r.BrokerID, group}, r.Status(group))
 	}
 	delete(groupsByLeader, r.BrokerID)
-	senderFor := func(leader int32) configreport.Send {
-		return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-			return r.Peers.Send(ctx, peer.Target{Broker: leader, Purpose: peer.ForReports}, req)
-		}
-	}
 	// A report travels as the value of a group setting, in a DescribeConfigs response.
 	byLeader := configreport.AskBrokers[[]sharestatus.Partition](
-		ctx, senderFor, kmsg.ConfigResourceTypeGroupConfig, sharestatus.ConfigName, groupsByLeader)
+		ctx, r.senderTo, kmsg.ConfigResourceTypeGroupConfig, sharestatus.ConfigName, groupsByLeader)
 	for leader, results := range byLeader {
 		for group, got := range results {
 			if got.Err == nil {

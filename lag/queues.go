@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/state"
 )
@@ -44,6 +45,7 @@ func (r *QueueReporter) Queues(ctx context.Context) []Queue {
 		results <- result{lag: lags[key], Summary: s, ok: ok}
 	})
 	r.FetchEnds(ctx, ends)
+	summaries := map[*Lag]state.Summary{}
 	pendingCount := len(lags)
 	for pendingCount > 0 {
 		if len(results) == 0 && ctx.Err() != nil {
@@ -53,11 +55,13 @@ func (r *QueueReporter) Queues(ctx context.Context) []Queue {
 		case got := <-results:
 			pendingCount--
 			if end := ends[got.lag.TopicPartition]; got.ok && end != Unknown {
-				got.lag.setFromSummary(end, got.Summary)
+				got.lag.End = end
+				summaries[got.lag] = got.Summary
 			}
 		case <-ctx.Done():
 		}
 	}
+	setQueueLags(summaries, r.Gaps(ctx, laggingQueuePartitions(summaries)))
 	return queues
 }
 
@@ -95,12 +99,22 @@ func (r *QueueReporter) askSummaries(keys []state.Key, respond func(state.Key, s
 	}
 }
 
-// setFromSummary sets the lag of a share-partition, unless its group has never fetched.
-func (l *Lag) setFromSummary(end int64, s state.Summary) {
-	l.End = end
-	if s.StartOffset >= 0 {
-		l.Committed = s.StartOffset
-		done := int64(max(s.CompleteCount, 0)) // the records from the start offset on that are done already
-		l.Lag = max(end-s.StartOffset-done, 0)
+// laggingQueuePartitions returns the partitions in which a lag may include a gap. Each Lag must have its End.
+func laggingQueuePartitions(summaries map[*Lag]state.Summary) (partitions []protocol.TopicPartition) {
+	for l, s := range summaries {
+		if s.StartOffset >= 0 && mayHaveGap(s.StartOffset, l.End) {
+			partitions = append(partitions, l.TopicPartition)
+		}
+	}
+	return partitions
+}
+
+// setQueueLags sets the lag of each share-partition, unless its group has never fetched. Each Lag must have its End.
+func setQueueLags(summaries map[*Lag]state.Summary, gaps map[protocol.TopicPartition]record.Gaps) {
+	for l, s := range summaries {
+		if s.StartOffset >= 0 {
+			l.Committed = s.StartOffset
+			l.Lag = s.Lag(l.End, gaps[l.TopicPartition])
+		}
 	}
 }

@@ -2,10 +2,13 @@ package lag
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
@@ -45,6 +48,7 @@ type summedPartition struct {
 	number  int32
 	readers int32 // the number of groups with an offset in the partition
 	end     int64 // the high watermark, or Unknown (−1) if the leader has not responded to the last update
+	gaps    record.Gaps
 }
 
 // NewSums returns the sums of the reporter's groups. It reads nothing before the first update.
@@ -74,6 +78,7 @@ func (s *Sums) Update(ctx context.Context) (lags map[string]int64, gone []string
 			touched[g] = struct{}{}
 		}
 	}
+	s.updateGaps(ctx, touched)
 	lags = map[string]int64{}
 	for g := range touched {
 		lag := g.sum()
@@ -157,13 +162,32 @@ func (s *Sums) fetchEnds(ctx context.Context) (changed map[*summedTopic]struct{}
 	return changed
 }
 
+// updateGaps brings the gaps up to date where one of the groups is far behind. It adds the readers of changed topics to groups.
+func (s *Sums) updateGaps(ctx context.Context, groups map[*summedGroup]struct{}) {
+	lagging := map[protocol.TopicPartition]*summedPartition{}
+	for g := range groups {
+		for _, o := range g.offsets {
+			if p := o.partition; len(p.gaps) > 0 || mayHaveGap(o.committed, p.end) {
+				lagging[protocol.TopicPartition{Topic: p.topic.name, Partition: p.number}] = p
+			}
+		}
+	}
+	gaps := s.reporter.Gaps(ctx, slices.Collect(maps.Keys(lagging)))
+	for tp, p := range lagging {
+		if !slices.Equal(p.gaps, gaps[tp]) {
+			p.gaps = gaps[tp]
+			maps.Copy(groups, p.topic.readers)
+		}
+	}
+}
+
 // sum adds up the lags in the partitions whose ends are known. It returns Unknown if there is no such partition.
 func (g *summedGroup) sum() int64 {
 	sum := int64(0)
 	anyKnown := false
 	for _, o := range g.offsets {
 		if end := o.partition.end; end != Unknown {
-			sum += max(end-o.committed, 0)
+			sum += o.partition.gaps.Between(o.committed, end)
 			anyKnown = true
 		}
 	}

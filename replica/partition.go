@@ -39,6 +39,8 @@ type Partition struct {
 
 	fetcher           *fetcher  // nil unless this broker is a follower; guarded by fetcherPool.mu
 	electionStopwatch stopwatch // how long an election has waited for absent replicas; see elections.trackWait
+
+	gapList atomic.Pointer[gapList] // the last result of Replicas.Gaps, or nil
 }
 
 // shared is what all partitions of a broker have in common.

@@ -48,7 +48,7 @@ func TestGroupsAndTheirLag(t *testing.T) {
 		})
 		simulator.Step(t, "members", func() {
 			readers := admin.DescribeGroup(ctx, c.client, "readers")
-			lags, err := admin.Lags(ctx, c.kadm, readers)
+			lags, err := admin.Lags(ctx, c.client, readers)
 			must(t, err)
 			expect(t, "[orders-0 1/5 orders-1 -1/3 orders-2 -1/0] 4", lagText(lags[0]), lags[0].Total())
 			byTopic, err := admin.CountReaders(ctx, c.client, listed)
@@ -58,7 +58,7 @@ func TestGroupsAndTheirLag(t *testing.T) {
 		// Kafka 2.5 takes one group in an OffsetFetch request.
 		for name, client := range map[string]*kgo.Client{"current": c.client, "Kafka 2.5": c.connect("root", kgo.MaxVersions(kversion.V2_5_0()))} {
 			simulator.Step(t, name, func() {
-				usual, err := admin.Lags(ctx, kadm.NewClient(client), consumers...)
+				usual, err := admin.Lags(ctx, client, consumers...)
 				must(t, err)
 				direct, err := admin.LagsAt(ctx, client, consumers, c.metadata)
 				must(t, err)
@@ -70,12 +70,12 @@ func TestGroupsAndTheirLag(t *testing.T) {
 			})
 		}
 		simulator.Step(t, "totals", func() {
-			totals, uncommitted := admin.TotalLags(ctx, c.kadm, append(listed, consumerGroup("new")))
+			totals, uncommitted := admin.TotalLags(ctx, c.client, append(listed, consumerGroup("new")))
 			expect(t, "map[billing:3 new:0 readers:4 workers:3] 1", totals, uncommitted)
 		})
 		simulator.Step(t, "without rights", func() {
 			guest := c.connect("guest")
-			usual, _ := admin.Lags(ctx, kadm.NewClient(guest), consumers...)
+			usual, _ := admin.Lags(ctx, guest, consumers...)
 			direct, _ := admin.LagsAt(ctx, guest, consumers, nil) // it needs no metadata
 			_, failed := admin.DescribeQueues(ctx, guest, listed)
 			for i, err := range []error{usual[0].Err, direct[0].Err, failed[0].Err} {
@@ -83,7 +83,7 @@ func TestGroupsAndTheirLag(t *testing.T) {
 					t.Errorf("error %d is %v", i, err)
 				}
 			}
-			totals, _ := admin.TotalLags(ctx, kadm.NewClient(guest), listed)
+			totals, _ := admin.TotalLags(ctx, guest, listed)
 			expect(t, "map[] -1", totals, usual[0].Total())
 		})
 		simulator.Step(t, "offsets", func() {

@@ -29,6 +29,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/accessstatus"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
@@ -84,6 +85,8 @@ type Deps struct {
 	// EndOffsets fills in the map with the high watermarks of the partitions that are its keys, whichever brokers lead them. nil: no
 	// lag is reported for share groups.
 	EndOffsets func(context.Context, map[protocol.TopicPartition]int64)
+	// Gaps returns the gaps of partitions, as far as their leaders report them. It may be nil.
+	Gaps func(context.Context, []protocol.TopicPartition) map[protocol.TopicPartition]record.Gaps
 	// ZooKeeperLost reports whether the broker has no connection to ZooKeeper. Optional.
 	ZooKeeperLost func() bool
 	// Unconfirmed reports whether this broker may have lost the leadership of its partitions without knowing it. A produce with

@@ -19,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglevel"
 	"github.com/gracchus-mq/gracchus/protocol/accessstatus"
+	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -43,6 +44,7 @@ type describeConfigs struct {
 	effective     func() map[string]int64 // returns the settings whose defaults depend on the host's size; may be nil
 
 	// These fields serve the reports. A function or a component may be nil.
+	replicas               *replica.Replicas
 	relay                  Relay
 	mirrors                Mirrors
 	mirrorSlots            chan struct{} // limits the concurrent reports on mirrors

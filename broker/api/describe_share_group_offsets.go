@@ -13,6 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/share/state"
 )
@@ -129,6 +131,7 @@ func (h *shareGroupHandlers) fillInOffsets(
 		return err
 	}
 	ends := h.highWatermarks(ctx, asked, summaries)
+	gaps := h.gapsOfLagging(ctx, asked, summaries, ends)
 	for i, s := range summaries {
 		out := results[i]
 		out.ErrorCode, out.ErrorMessage = h.codes.withDescription(s.Err)
@@ -139,8 +142,7 @@ func (h *shareGroupHandlers) fillInOffsets(
 		out.LeaderEpoch = s.LeaderEpoch
 		tp := protocol.TopicPartition{Topic: asked[i].Topic, Partition: out.Partition}
 		if end, known := ends[tp]; known && end >= 0 {
-			// Records are acknowledged out of order. CompleteCount counts those above the start offset that are already done.
-			out.Lag = max(end-s.StartOffset-int64(s.CompleteCount), 0)
+			out.Lag = s.Lag(end, gaps[tp])
 		}
 	}
 	return nil
@@ -202,6 +204,23 @@ func (h *shareGroupHandlers) highWatermarks(
 		h.endOffsets(ctx, ends) // asks the leaders, and fills in the map
 	}
 	return ends
+}
+
+// gapsOfLagging returns the gaps of the partitions whose lag is large enough to have one.
+func (h *shareGroupHandlers) gapsOfLagging(
+	ctx context.Context, partitions []group.ShareOffset, summaries []group.ShareSummary, ends map[protocol.TopicPartition]int64,
+) map[protocol.TopicPartition]record.Gaps {
+	if h.gaps == nil {
+		return nil
+	}
+	var lagging []protocol.TopicPartition
+	for i, p := range partitions {
+		tp := protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}
+		if summaries[i].Lag(ends[tp], nil) >= replicastatus.AskForGapsAt {
+			lagging = append(lagging, tp)
+		}
+	}
+	return h.gaps(ctx, lagging)
 }
 
 // untilDraining returns a context that also ends when the broker begins to stop.

@@ -132,6 +132,7 @@ func (h *handlerSet) buildCoordinatorHandlers(d *Deps, codes errorCodes, creator
 		states:     d.Coordinators.ShareClient,
 		view:       d.View,
 		endOffsets: d.EndOffsets,
+		gaps:       d.Gaps,
 		codes:      codes,
 	}
 	h.txns = &txnHandlers{
@@ -186,6 +187,7 @@ func (h *handlerSet) buildAdminHandlers(d *Deps, codes errorCodes) {
 		zooKeeperLost:          d.ZooKeeperLost,
 		readSlots:              budget.NewSlots(h.maxComputing),
 		effective:              d.EffectiveSettings,
+		replicas:               d.Replicas,
 		relay:                  d.Relay,
 		tiering:                d.Tiering,
 		shares:                 d.Shares,

@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglevel"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share/state"
 	"github.com/gracchus-mq/gracchus/storage"
@@ -56,6 +57,7 @@ type shareGroupHandlers struct {
 	states     *state.Client // sends requests to the share coordinators
 	view       *cluster.View
 	endOffsets func(context.Context, map[protocol.TopicPartition]int64) // fills the map with the high watermarks of its partitions
+	gaps       func(context.Context, []protocol.TopicPartition) map[protocol.TopicPartition]record.Gaps
 	codes      errorCodes
 }
 

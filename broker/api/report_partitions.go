@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
@@ -45,6 +47,33 @@ func tierReport(res *describedResource) any {
 		return nil
 	}
 	return res.tiering.Status(res.ResourceName)
+}
+
+// gapsReport lists the gaps of a topic's partitions. It leaves out a partition whose gaps are unknown.
+func gapsReport(res *describedResource) any {
+	t, exists := res.view.Snapshot().Topic(res.ResourceName)
+	if !exists || res.replicas == nil {
+		return nil
+	}
+	all := map[int32]record.Gaps{}
+	for i := range t.Partitions {
+		tp := protocol.TopicPartition{Topic: t.Name, Partition: t.Partitions[i].ID}
+		if gaps, err := res.replicas.Gaps(tp); err == nil {
+			all[tp.Partition] = gaps
+		}
+	}
+	return all
+}
+
+// gapsReportRights gives gapsReport to other brokers, and to whoever may list the topic's offsets, if they ask for nothing else.
+func gapsReportRights(res *describedResource) (reportAccess, error) {
+	if len(res.ConfigNames) != 1 {
+		return useUsualCheck, nil
+	}
+	if res.sender.Allows(acl.Describe, acl.Topic, res.ResourceName) || res.sender.AllowsCluster(acl.ClusterAction) {
+		return grantOnlyReport, nil
+	}
+	return useUsualCheck, nil
 }
 
 // shareReport has the unfinished records of a share group. It leaves out the topics that the client may not describe.

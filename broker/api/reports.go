@@ -76,6 +76,7 @@ var configReports = []configReport{
 		doc: "The pending records of the partitions that this broker leads, as JSON."},
 	{resource: kmsg.ConfigResourceTypeTopic, name: tierstatus.ConfigName, value: tierReport,
 		doc: "The local and remote records of the partitions that this broker leads, as JSON."},
+	{resource: kmsg.ConfigResourceTypeTopic, name: replicastatus.GapsName, rights: gapsReportRights, value: gapsReport},
 	{resource: kmsg.ConfigResourceTypeTopic, name: diagnose.RestoreConfig, value: restoredTopicReport},
 	{resource: kmsg.ConfigResourceTypeGroupConfig, name: sharestatus.ConfigName, value: shareReport,
 		doc: "The unfinished records of the partitions that this broker leads, as JSON."},

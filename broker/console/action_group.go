@@ -75,7 +75,7 @@ func groupPositions(r *request, g admin.Group) (offsets sheet, offsetsDigest str
 		}
 		return offsets, fmt.Sprint(offsetsDigest, hasLag), q.Err
 	}
-	lags, _ := admin.Lags(r.Context(), r.admin, g) // the error is ignored: the table shows an unknown lag as a dash
+	lags, _ := admin.Lags(r.Context(), r.client, g) // the error is ignored: the table shows an unknown lag as a dash
 	for _, p := range lags[0].Partitions {
 		add(p.Topic, p.Partition, p.Committed, p.Lag())
 	}

@@ -45,7 +45,7 @@ func showGroup(r *request) error {
 	if group.IsQueue() { // a share group has a page of its own
 		return r.redirect(address("/queue", nil, "id", name))
 	}
-	lags, endsErr := admin.Lags(r.Context(), r.admin, group) // there is a result for the group even with an error
+	lags, endsErr := admin.Lags(r.Context(), r.client, group) // there is a result for the group even with an error
 	lag := lags[0]
 	if group.Missing() && len(lag.Partitions) == 0 {
 		return problem{

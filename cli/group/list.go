@@ -124,7 +124,7 @@ func addLags(ctx context.Context, cl connect.Cluster, groups []admin.Group, list
 	ctx, cancel := progress.WithTimeout(ctx, 10*time.Second) // do not wait long: the list is useful without the lags
 	defer cancel()
 	ctx, erase := output.ShowProgress(ctx, notes)
-	lags, uncommitted := admin.TotalLags(ctx, cl.Admin, groups) // uncommitted counts the groups whose lag is partial
+	lags, uncommitted := admin.TotalLags(ctx, cl.Client.Client, groups) // uncommitted counts the groups whose lag is partial
 	erase()
 	for i := range listed {
 		if lag, known := lags[listed[i].Name]; known {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
 // Key names a share-partition: one partition, as one share group consumes it.
@@ -124,6 +125,14 @@ type Summary struct {
 	LeaderEpoch   int32
 	StartOffset   int64
 	CompleteCount int32 // the number of final records from StartOffset on; −1 if StartOffset is NoOffset
+}
+
+// Lag returns the number of unfinished records in a log that has this end and these gaps. It can be too high while the group has
+// finished records before a gap, and has not passed the gap yet.
+func (s Summary) Lag(end int64, gaps record.Gaps) int64 {
+	// CompleteCount includes the gaps that the group has passed, as far as 32 bits allow. So the two must not be added.
+	done := max(int64(s.CompleteCount), gaps.Count(s.StartOffset, end))
+	return max(end-s.StartOffset-done, 0)
 }
 
 // ErrNotInitialized means that a share-partition has no state. Its group has never been assigned the

@@ -1,0 +1,150 @@
+package lag
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+)
+
+// A lag leaves out the gaps of a partition (record.Gap). Most clients commit only after a record, so a group that has read everything
+// would otherwise seem far behind until the next record comes. A partition gets a gap only with a new leader epoch, so its leader is
+// asked once in each epoch, and only if a lag is large.
+
+// gapsTimeout limits the wait for the leaders. A lag is too high until its leader has responded.
+const gapsTimeout = time.Second
+
+// gapCache has the gaps that other leaders have reported.
+type gapCache struct {
+	mu    sync.Mutex
+	known map[leaderTerm]record.Gaps
+}
+
+// leaderTerm is one leader epoch of a partition.
+type leaderTerm struct {
+	protocol.TopicPartition
+	topicID       protocol.TopicID
+	leader, epoch int32
+}
+
+func termOf(snapshot *cluster.Snapshot, tp protocol.TopicPartition) (term leaderTerm, hasLeader bool) {
+	t, topicExists := snapshot.Topic(tp.Topic)
+	p, exists := snapshot.Partition(tp)
+	if !topicExists || !exists || p.Leader < 0 {
+		return leaderTerm{}, false
+	}
+	return leaderTerm{TopicPartition: tp, topicID: t.ID, leader: p.Leader, epoch: p.LeaderEpoch}, true
+}
+
+func (c *gapCache) get(term leaderTerm) (gaps record.Gaps, isKnown bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	gaps, isKnown = c.known[term]
+	return gaps, isKnown
+}
+
+// add adds reported gaps, and forgets the terms that have ended.
+func (c *gapCache) add(snapshot *cluster.Snapshot, reported map[leaderTerm]record.Gaps) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.known == nil {
+		c.known = map[leaderTerm]record.Gaps{}
+	}
+	maps.DeleteFunc(c.known, func(term leaderTerm, _ record.Gaps) bool {
+		current, _ := termOf(snapshot, term.TopicPartition)
+		return term != current
+	})
+	maps.Copy(c.known, reported)
+}
+
+// Gaps returns the gaps of partitions, as far as their leaders report them in time. A partition may be named twice.
+func (r *Reporter) Gaps(ctx context.Context, partitions []protocol.TopicPartition) map[protocol.TopicPartition]record.Gaps {
+	return r.gaps(ctx, partitions, func(protocol.TopicPartition) bool { return true })
+}
+
+// gaps is Gaps, but sends no request for a partition that mayAsk rules out.
+func (r *Reporter) gaps(
+	ctx context.Context, partitions []protocol.TopicPartition, mayAsk func(protocol.TopicPartition) bool,
+) map[protocol.TopicPartition]record.Gaps {
+	found := map[protocol.TopicPartition]record.Gaps{}
+	snapshot := r.View.Snapshot()
+	var unknown []leaderTerm
+	for _, tp := range partitions {
+		term, hasLeader := termOf(snapshot, tp)
+		gaps, isKnown := r.ownGaps(tp)
+		if !isKnown {
+			gaps, isKnown = r.gapCache.get(term)
+		}
+		if len(gaps) > 0 {
+			found[tp] = gaps
+		}
+		if !isKnown && hasLeader && mayAsk(tp) {
+			unknown = append(unknown, term)
+		}
+	}
+	if len(unknown) == 0 {
+		return found
+	}
+	reported := r.askForGaps(ctx, unknown)
+	r.gapCache.add(snapshot, reported)
+	for term, gaps := range reported {
+		found[term.TopicPartition] = gaps
+	}
+	return found
+}
+
+// ownGaps returns the gaps of a partition that this broker leads.
+func (r *Reporter) ownGaps(tp protocol.TopicPartition) (gaps record.Gaps, isKnown bool) {
+	if r.Replicas == nil {
+		return nil, false
+	}
+	gaps, err := r.Replicas.Gaps(tp)
+	return gaps, err == nil
+}
+
+// askForGaps asks the leaders. The result lacks the terms for which it is worth asking again.
+func (r *Reporter) askForGaps(ctx context.Context, terms []leaderTerm) map[leaderTerm]record.Gaps {
+	ctx, cancel := context.WithTimeout(ctx, gapsTimeout)
+	defer cancel()
+	topics := map[int32][]string{}
+	for _, term := range terms {
+		topics[term.leader] = append(topics[term.leader], term.Topic)
+	}
+	for leader, names := range topics {
+		slices.Sort(names)
+		topics[leader] = slices.Compact(names)
+	}
+	results := configreport.AskBrokers[map[int32]record.Gaps](ctx, r.senderTo, kmsg.ConfigResourceTypeTopic, replicastatus.GapsName, topics)
+	reported := map[leaderTerm]record.Gaps{}
+	for _, term := range terms {
+		result := results[term.leader][term.Topic]
+		gaps, isListed := result.Report[term.Partition]
+		if isListed || errors.Is(result.Err, configreport.ErrMissing) { // Kafka has no such report
+			reported[term] = gaps
+		}
+	}
+	return reported
+}
+
+// senderTo returns the function that asks a broker for a report.
+func (r *Reporter) senderTo(broker int32) configreport.Send {
+	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+		return r.Peers.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForReports}, req)
+	}
+}
+
+// mayHaveGap reports whether the offsets from committed to end are enough to ask for gaps.
+func mayHaveGap(committed, end int64) bool {
+	return end != Unknown && end-committed >= replicastatus.AskForGapsAt
+}
