@@ -152,6 +152,7 @@ func TestCopiesWithoutOriginalsAreReported(t *testing.T) {
 			starts, err := c.admin.ListStartOffsets(c.ctx, "in")
 			return err == nil && starts["in"][0].Offset > filler.Offset
 		})
+		time.Sleep(time.Minute) // the broker stores the log start, or else it would find the originals again
 		c.losePower(map[string]int64{"target": 1})
 		c.passOn(3, 4)
 		c.wantInOrder("0 3")
