@@ -193,7 +193,9 @@ type lostDisks struct {
 	client *simulator.Wire
 }
 
-func newLostDisks(t *testing.T) *lostDisks { return newSeededLostDisks(t, 1, slog.New(slog.DiscardHandler)) }
+func newLostDisks(t *testing.T) *lostDisks {
+	return newSeededLostDisks(t, 1, slog.New(slog.DiscardHandler))
+}
 
 func newSeededLostDisks(t *testing.T, seed uint64, logger *slog.Logger) *lostDisks {
 	properties := map[string]string{

@@ -86,7 +86,7 @@ type Suspect struct {
 }
 
 // inquiryTag is the tagged field of an AddPartitionsToTxn request that has an Inquiry, and of the response that has the Answer. Both
-// are JSON. The request has no transactions, so a broker that skips the tag does nothing.
+// are JSON. A broker that skips the tag changes nothing.
 const inquiryTag = 10_000
 
 // ReadInquiry returns the inquiry in a request, if it has a readable one.
@@ -112,9 +112,11 @@ func writeTag(tags *kmsg.Tags, value any) {
 	tags.Set(inquiryTag, field)
 }
 
-// inquire sends an inquiry to one broker. understood is false if that is Kafka or an earlier release.
+// inquire sends an inquiry to one broker. understood is false if that skips the tag, as Kafka does.
 func (m *markerSender) inquire(ctx context.Context, to peer.Target, inquiry *Inquiry) (a *Answer, understood bool, err error) {
 	req := kmsg.NewPtrAddPartitionsToTxnRequest()
+	// Kafka never responds to a request without transactions. It refuses this one, which has no id.
+	req.Transactions = []kmsg.AddPartitionsToTxnRequestTransaction{{VerifyOnly: true}}
 	writeTag(&req.UnknownTags, inquiry)
 	ctx, cancel := context.WithTimeout(ctx, m.timeout)
 	defer cancel()

@@ -111,6 +111,8 @@ func (m *markerSender) handleResult(broker int32, t *pendingCompleteTxn, tp prot
 		// The partition takes no writes, because a mirror copies it from another cluster or has closed it. Such a partition has
 		// refused the transaction's records too, and needs no marker.
 		m.partitionDone(t)
+	case errors.Is(err, kerr.InvalidProducerEpoch) && t.is(outdated): // the transaction had ended there before the gap
+		m.partitionDone(t)
 	case errors.Is(err, kerr.InvalidProducerEpoch):
 		// The partition has seen a later epoch of the producer. A producer gets a later epoch
 		// only when all markers are written, so the transaction log must have lost something. The

@@ -14,7 +14,7 @@ import (
 
 // A gap in the transaction log may hide later states of an id. Its state is then "outdated": the partitions may know later epochs and
 // later transactions. So that producer id is given up. It can begin and commit no transaction, and its producer gets a new id.
-// The partitions abort what it has left open (see inquiry.go).
+// The partitions abort the transactions that the log has lost (see inquiry.go).
 
 // syncAfterIdle bounds which ids a power failure can make outdated: the first record of an id after such a pause is synced. So an id
 // has lost nothing if it had been idle for longer before the gap.
@@ -35,11 +35,13 @@ func (l *loader) AddGap(b record.Batch) {
 	}
 }
 
-// giveUp returns the state of an id that has become outdated. Markers of an open transaction could hit a later one, and so are not
-// written. The exception is a prepared transaction of version 2, whose markers name it by their epoch.
+// giveUp returns the state of an id that has become outdated. Its open transaction is aborted, because a commit marker could hit
+// a later one. The exception is a prepared transaction of version 2, whose markers name it by their epoch. The abort keeps the
+// epoch, so that the producer is not fenced.
 func (v logValue) giveUp() logValue {
 	if v.state == Ongoing || v.state.prepared() && !v.version2 {
-		v = logValue{producerID: v.producerID, epoch: v.epoch, timeoutMS: v.timeoutMS, state: Empty, updateMS: v.updateMS, startMS: -1}
+		v.state = PrepareAbort
+		v.setVersion2(false)
 	}
 	v.flags = outdated
 	return v

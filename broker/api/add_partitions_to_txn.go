@@ -30,7 +30,7 @@ func (h *txnHandlers) addPartitionsToTxn(
 			resp.ErrorCode = h.codes.of(err)
 			return nil
 		}
-		if inquiry, found := txn.ReadInquiry(req); found { // such a request has no transactions
+		if inquiry, found := txn.ReadInquiry(req); found {
 			txn.WriteAnswer(resp, h.coordinators.Answer(ctx, inquiry))
 			return nil
 		}

@@ -128,11 +128,14 @@ func (c *TxnClient) Init() error {
 }
 
 // AddPartitions adds TxnPartitions to the transaction.
-func (c *TxnClient) AddPartitions() error {
+func (c *TxnClient) AddPartitions() error { return c.Add(TxnPartitions...) }
+
+// Add adds partitions to the transaction.
+func (c *TxnClient) Add(partitions ...protocol.TopicPartition) error {
 	return c.Try("AddPartitionsToTxn", func() error {
 		req := kmsg.NewPtrAddPartitionsToTxnRequest()
 		req.TransactionalID, req.ProducerID, req.ProducerEpoch = c.ID, c.producerID, c.Epoch
-		for _, p := range TxnPartitions {
+		for _, p := range partitions {
 			topic := kmsg.NewAddPartitionsToTxnRequestTopic()
 			topic.Topic, topic.Partitions = p.Topic, []int32{p.Partition}
 			if n := len(req.Topics); n > 0 && req.Topics[n-1].Topic == p.Topic {

@@ -60,37 +60,53 @@ func (c *TxnClient) ReadCommitted(tp protocol.TopicPartition, stable int64) (val
 	if err != nil {
 		return nil, err
 	}
+	for from := int64(0); ; { // a response ends with its segment
+		p, err := c.fetchCommitted(leader, tp, from)
+		if err != nil {
+			return nil, err
+		}
+		if p.LastStableOffset < stable {
+			return nil, kerr.OffsetNotAvailable
+		}
+		some, next, err := committedRecords(p.RecordBatches, p.AbortedTransactions)
+		values = append(values, some...)
+		if err != nil || next <= from || next >= p.LastStableOffset {
+			return values, err
+		}
+		from = next
+	}
+}
+
+func (c *TxnClient) fetchCommitted(leader int32, tp protocol.TopicPartition, from int64) (*kmsg.FetchResponseTopicPartition, error) {
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.MinBytes, req.MaxBytes, req.SessionEpoch, req.IsolationLevel = -1, 1, 1<<20, -1, 1
 	topic := kmsg.NewFetchRequestTopic()
 	topic.Topic = tp.Topic
 	q := kmsg.NewFetchRequestTopicPartition()
 	q.Partition, q.CurrentLeaderEpoch, q.PartitionMaxBytes = tp.Partition, -1, 1<<20
+	q.FetchOffset = from
 	topic.Partitions = append(topic.Partitions, q)
 	req.Topics = append(req.Topics, topic)
 	response, err := c.Wire.Ask(leader, req, FetchVersion, 3*time.Second)
 	if err != nil {
 		return nil, err
 	}
-	p := response.(*kmsg.FetchResponse).Topics[0].Partitions[0]
-	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-		return nil, err
-	}
-	if p.LastStableOffset < stable {
-		return nil, kerr.OffsetNotAvailable
-	}
-	return committedRecords(p.RecordBatches, p.AbortedTransactions)
+	p := &response.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+	return p, kerr.ErrorForCode(p.ErrorCode)
 }
 
 // committedRecords removes the records of aborted transactions. The list is in ascending order of
-// first offsets.
-func committedRecords(log []byte, aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction) (values []string, err error) {
+// first offsets. next is the offset after the last batch.
+func committedRecords(
+	log []byte, aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction,
+) (values []string, next int64, err error) {
 	open := map[int64]bool{} // producers whose transaction here is aborted
 	for len(log) > 0 {
 		var b record.Batch
 		if b, log, err = record.Next(log); err != nil {
-			return nil, err
+			return nil, 0, err
 		}
+		next = b.NextOffset()
 		for len(aborted) > 0 && aborted[0].FirstOffset <= b.LastOffset() {
 			open[aborted[0].ProducerID] = true
 			aborted = aborted[1:]
@@ -98,7 +114,7 @@ func committedRecords(log []byte, aborted []kmsg.FetchResponseTopicPartitionAbor
 		switch {
 		case b.IsControl():
 			if m, ok, err := record.ParseMarker(b); err != nil {
-				return nil, err
+				return nil, 0, err
 			} else if ok && m.Type == record.ControlAbort {
 				delete(open, b.ProducerID())
 			}
@@ -108,12 +124,12 @@ func committedRecords(log []byte, aborted []kmsg.FetchResponseTopicPartitionAbor
 		}
 		for r, err := range b.Records(1 << 20) {
 			if err != nil {
-				return nil, err
+				return nil, 0, err
 			}
 			values = append(values, string(slices.Clone(r.Value)))
 		}
 	}
-	return values, nil
+	return values, next, nil
 }
 
 // CommittedOffset returns the committed offset of the group. No transaction must be open.
