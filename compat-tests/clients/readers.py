@@ -5,6 +5,7 @@ cluster/readers_test.go describes the commands and the events.
 usage: readers.py BOOTSTRAP JOURNAL
 """
 
+import contextlib
 import os
 import sys
 import threading
@@ -18,6 +19,8 @@ QUICK = {
     "reconnect.backoff.max.ms": 200,
     "retry.backoff.max.ms": 200,
     "fetch.error.backoff.ms": 100,
+    # Otherwise close() stores the offsets of the markers that it discards, and so skips the records between them.
+    "enable.auto.offset.store": False,
 }
 
 bootstrap = sys.argv[1]
@@ -38,6 +41,9 @@ def read(group, topics, quick):
             continue
         if not m.error():
             say(group, "got", m.value().decode())
+            if quick:
+                with contextlib.suppress(KafkaException):  # it has lost the partition
+                    consumer.store_offsets(m)
         elif m.error().fatal():
             raise KafkaException(m.error())
         else:

@@ -1,10 +1,14 @@
 package cluster
 
 import (
+	"errors"
+	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
@@ -26,6 +30,10 @@ func simulateReboot(t *testing.T, m *harness.Member) {
 	t.Helper()
 	for _, dir := range m.Options.Dirs {
 		lock := filepath.Join(dir, ".lock")
+		// The old file stays. Otherwise the next reboot would get its inode, and look like the boot before this one.
+		if err := os.Link(lock, fmt.Sprint(dir, ".lock-", time.Now().UnixNano())); !errors.Is(err, fs.ErrNotExist) {
+			require(t, "keep the lock file", err)
+		}
 		require(t, "create a lock file", os.WriteFile(lock+".new", nil, 0o600))
 		require(t, "replace the lock file", os.Rename(lock+".new", lock))
 	}
