@@ -70,10 +70,12 @@ func TestPartitionThatWaits(t *testing.T) {
 		refused(t, exit.Failed, "must stay while it waits", "cluster", "decommission", "2", "--execute")
 
 		elected := succeed(t, "", "topic", "elect", "other", "--unclean", "--yes")
-		wantParts(t, elected.out+elected.err, "1 partition got", "other-0", "gives up the records", "gracchus txn abort --hanging")
-		awaitOutput(t, `"endOffset": 0`, "topic", "describe", "--json") // of one topic, while the other waits
+		wantParts(t, elected.out+elected.err, "1 partition got", "other-0", "gives up the records", "gracchus doctor reports")
+		awaitOutput(t, "missing-log", "cluster", "losses", "other", "--json") // of one topic, while the other waits
 		elected = succeed(t, "", "topic", "elect", "--unclean", "--yes")
 		wantParts(t, elected.out+elected.err, "1 partition got", "orders-0")
-		awaitOutput(t, `"endOffset": 0`, "topic", "describe", "orders", "--json")
+		awaitOutput(t, "missing-log", "cluster", "losses", "orders", "--json")
+		c.StartBroker(2) // min.insync.replicas needs it to commit the gap, which has billions of offsets
+		awaitOutput(t, "000000000\n", "topic", "describe", "orders", "--json")
 	})
 }

@@ -59,6 +59,7 @@ func addFeatures(t *testing.T, running, stopped map[string]znode) {
 	ranges["failover.version"] = map[string]any{"min_version": 2.0, "max_version": 2.0} // it does not work beside level 1
 	registration["features"], features["gracchus"] = ranges, levels
 	registration["gracchus_metadata_parts"] = true
+	registration["gracchus_logs_in_doubt"] = true // the log directory is new, and might replace a lost one
 	for i, znodes := range []map[string]znode{running, stopped} {
 		n := znodes["/feature"]
 		n.Version += int32(i + 1)

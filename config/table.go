@@ -52,7 +52,7 @@ var ownProperties = []property{
 	{name: "gracchus.leader.election.wait.ms", kind: kindInt, value: "300000", valid: atLeast(0), own: true,
 		doc: "After a reboot without a clean stop, an elected replica waits this many milliseconds for absent replicas, " +
 			"which may have more records. Then the most complete of the others leads. " +
-			"A log that is missing or provably short waits without a limit."},
+			"An empty disk waits without a limit, and so does a log that is short without a reboot."},
 	{name: "gracchus.shutdown.linger.ms", kind: kindInt, value: "2000", valid: atLeast(0), own: true,
 		doc: "A broker that stops serves for this many milliseconds after it has handed over its leaderships, " +
 			"so that it can name the new leaders to its clients. The only broker of a cluster stops at once."},

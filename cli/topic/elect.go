@@ -63,9 +63,7 @@ unclean.leader.election.enable=true instead.`,
 }
 
 // afterUnclean is the warning after an unclean election.
-const afterUnclean = "if records were lost, transactions may have lost their ends, and groups may skip new records. " +
-	"Before the clients return, " +
-	"run gracchus txn abort --hanging, and for each group and queue gracchus group reset-offsets GROUP --topic TOPIC --to-current --execute"
+const afterUnclean = "records may be lost; gracchus doctor reports the partitions that lack some"
 
 // electLeaders asks the controller for the elections, and prints how many partitions got another leader. It returns an error if
 // some partition needed an election but got none.

@@ -19,7 +19,7 @@ const diskRoundFaults = 10
 
 // TestDiskFaults wipes or shortens the disk of one broker under load, also while the others are stopped, killed or cut
 // off. The brokers return in any order. An acknowledged record or committed offset may be gone only if no disk had it
-// after the damage. In the end, every replica must have all the others.
+// after the damage. In the end, every replica must have all the others. No offset may be acknowledged twice.
 //
 // CLUSTER_FAULTS is the number of faults (default 3). CLUSTER_SEED repeats a run. Each round has its own cluster and
 // its own random numbers, so -run can select one.

@@ -74,9 +74,14 @@ func startDiskLoad(t *testing.T, c *harness.Cluster) *diskLoad {
 }
 
 func (l *diskLoad) produce(ctx context.Context, producer *kgo.Client, topic string, partition int32) {
+	last := int64(-1)
 	for n := 0; ctx.Err() == nil; n++ {
 		r, err := producer.ProduceSync(ctx, &kgo.Record{Topic: topic, Partition: partition, Value: fmt.Append(nil, n)}).First()
 		if err == nil {
+			if r.Offset <= last {
+				l.t.Errorf("%s-%d has acknowledged offset %d after %d", topic, partition, r.Offset, last)
+			}
+			last = r.Offset
 			l.book.acknowledge(storedData(r))
 		}
 		time.Sleep(diskLoadPause)
