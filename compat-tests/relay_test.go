@@ -33,7 +33,7 @@ func TestRelayClients(t *testing.T) {
 		createTopic(t, b, topic, 1, nil)
 	}
 	createTopic(t, b, "in", 1, map[string]string{
-		"segment.bytes": "1048576", "gracchus.relay.enable": "true", "gracchus.relay.route.out": "#",
+		"segment.bytes": "1048576", "file.delete.delay.ms": "100", "gracchus.relay.enable": "true", "gracchus.relay.route.out": "#",
 		"gracchus.relay.check.topic": "checks", "gracchus.relay.failed.topic": "failed",
 	})
 

@@ -164,3 +164,33 @@ func TestCopiesWithoutOriginalsAreReported(t *testing.T) {
 		}
 	})
 }
+
+// The relay's leader stays, and gets no further record.
+func TestUncleanElectionOfATarget(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := startBrokers(t, simulator.Brokers(3))
+		c.client = c.newClient()
+		c.admin = kadm.NewClient(c.client)
+		wire := c.NewWire()
+		c.must(simulator.CreateAssignedTopic(wire, "failed", [][]int32{{1}}, nil))
+		c.must(simulator.CreateAssignedTopic(wire, "target", [][]int32{{2, 3}},
+			map[string]string{"unclean.leader.election.enable": "true", "min.insync.replicas": "1"}))
+		c.must(simulator.CreateAssignedTopic(wire, "in", [][]int32{{1}}, map[string]string{
+			"gracchus.relay.enable": "true", "gracchus.relay.failed.topic": "failed", "gracchus.relay.route.target": "#", "min.insync.replicas": "1",
+		}))
+		c.passOn(0, 2)
+		c.StopBroker(3)
+		c.passOn(2, 5)
+		c.KillBroker(2)
+		c.Nodes[2].Start()
+		var got []string
+		for _, r := range c.read("target", 5) {
+			got = append(got, string(r.Value))
+		}
+		c.awaitPending(0)
+		if last := c.read("target", 5)[4].Offset; !slices.Equal(got, []string{"0", "1", "2", "3", "4"}) || c.size("target") != last+1 {
+			t.Errorf("the target has %v up to offset %d, and ends at %d", got, last, c.size("target"))
+		}
+	})
+}

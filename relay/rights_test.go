@@ -175,3 +175,38 @@ func TestClientIDOfCopiesNeedsClusterAction(t *testing.T) {
 		}
 	})
 }
+
+func TestRightsToReadCopiesBack(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := startWithACLs(t)
+		c.allow("peer", kadm.OpClusterAction)
+		for _, test := range []struct {
+			user, clientID string
+			want           error
+		}{
+			{"peer", protocol.RelayClientID, nil},
+			{"peer", "other", kerr.TopicAuthorizationFailed},
+			{"alice", protocol.RelayClientID, kerr.TopicAuthorizationFailed},
+		} {
+			broker := c.clientOf(test.user, kgo.ClientID(test.clientID)).SeedBrokers()[0]
+			list := kmsg.NewPtrListOffsetsRequest()
+			list.Topics = []kmsg.ListOffsetsRequestTopic{
+				{Topic: "out", Partitions: []kmsg.ListOffsetsRequestTopicPartition{kmsg.NewListOffsetsRequestTopicPartition()}},
+			}
+			listed, err := list.RequestWith(c.ctx, broker)
+			c.must(err)
+			fetch := kmsg.NewPtrFetchRequest()
+			fetch.Topics = []kmsg.FetchRequestTopic{
+				{TopicID: c.topicID("out"), Partitions: []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()}},
+			}
+			fetched, err := fetch.RequestWith(c.ctx, broker)
+			c.must(err)
+			for _, code := range []int16{listed.Topics[0].Partitions[0].ErrorCode, fetched.Topics[0].Partitions[0].ErrorCode} {
+				if got := kerr.ErrorForCode(code); !errors.Is(got, test.want) {
+					t.Errorf("%+v: the error is %v", test, got)
+				}
+			}
+		}
+	})
+}

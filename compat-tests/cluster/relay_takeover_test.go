@@ -80,7 +80,7 @@ func startRelayVisit(t *testing.T) *relayVisit {
 	for topic, replicas := range map[string][]int32{"out": {1}, "checks": {1}, "failed": {1}, "guarded": {1, 2}, "slow": {3, 2}} {
 		createAssigned(t, v.client, topic, [][]int32{replicas})
 	}
-	createAssigned(t, v.client, "in", [][]int32{{1, 2}}, "segment.bytes=1048576", ".enable=true", ".failed.topic=failed",
+	createAssigned(t, v.client, "in", [][]int32{{1, 2}}, "segment.bytes=1048576", "file.delete.delay.ms=100", ".enable=true", ".failed.topic=failed",
 		".check.topic=checks", ".check.backoff.ms=3600000", ".route.out=out", ".route.guarded=guarded", ".route.slow=slow")
 	v.allow(kadm.OpRead) // now the topic has an ACL, so nobody may write to it
 	return v

@@ -13,6 +13,7 @@
 //   - A record is ready when it waits for neither.
 //   - A copy is a ready record on its way to one target partition. Each target has a queue of copies.
 //   - The failed topic is a target that collects the records that cannot be passed on.
+//   - A receipt says where a target has the copies of one batch.
 //   - A step batch is a control batch in the log with the latest changes of the state.
 //   - A checkpoint has the whole state. It is in the log too, and a new leader begins with it.
 //   - A pending record is a half message or a timer. Counts.Pending and Pressure.Pending also cover unwritten copies.
@@ -43,4 +44,6 @@
 //
 // Changes that open no batch are saved with a delay. A new leader that lacks them reads the same
 // records again. That is harmless, because the lost changes had no visible effect.
+//
+// A power failure can also take committed steps, or copies from a target. The machine then inspects the targets, see dispatcher_inspect.go.
 package machine

@@ -170,7 +170,10 @@ func (t *topic) elect(gap int64, isLost func(record.Batch) bool) {
 func (l *targetLog) checkSequence(b record.Batch) (_ Outcome, offset int64) {
 	var last []record.Batch // up to five batches of the producer's epoch, newest first
 	for _, known := range slices.Backward(l.batches) {
-		if len(last) < 5 && known.ProducerID() == b.ProducerID() && (last == nil || known.ProducerEpoch() == last[0].ProducerEpoch()) {
+		if len(last) == 5 {
+			break
+		}
+		if known.ProducerID() == b.ProducerID() && (last == nil || known.ProducerEpoch() == last[0].ProducerEpoch()) {
 			last = append(last, known)
 		}
 	}
