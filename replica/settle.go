@@ -12,7 +12,7 @@ import (
 )
 
 // A gap may hide markers and records of transactions. So a leader takes no batch of a transaction, and no marker, until it has
-// settled the gap with the coordinators. Package txn decides how. This file has what it needs of a partition.
+// settled the gap with the coordinators. Package coordinators does that. This file has what it needs of a partition.
 
 // waitsForSettling reports whether the leader must refuse transactions. The gaps that a mirror copies are the source's matter.
 func (r *role) waitsForSettling() bool {
@@ -44,13 +44,10 @@ type Transactions struct {
 func (r *Replicas) Transactions() (list []Transactions) {
 	for p := range r.All() {
 		role := p.roleState.Load()
-		if !role.leads() || role.log.MirrorState().IsCopy() {
+		if !role.leads() || role.log.MirrorState().IsCopy() || role.log.Disk().Hangs() { // a hanging disk may hold the log's lock
 			continue
 		}
 		t := Transactions{Partition: p, TP: p.tp, LeaderEpoch: role.leaderEpoch}
-		if role.log.Disk().Hangs() { // the log's lock may be held for long
-			continue
-		}
 		if role.waitsForSettling() {
 			t.Gap, t.Producers = role.log.Producers.Transactional()
 		} else if _, isOpen := role.log.Producers.OpenSince(); isOpen {

@@ -10,4 +10,7 @@
 //
 // [Verifier] works for the leader of a partition, and talks to the coordinator of an id, which may be on any broker. In version 1
 // it asks whether the partition is in the transaction. In version 2 it asks the coordinator to add the partition.
+//
+// After a loss of records, leaders and coordinators find out what has become of their transactions (inquiry.go, outdated.go).
+// durable.go keeps the transactions of topics with flush.messages=1 whole.
 package txn

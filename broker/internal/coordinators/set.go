@@ -85,6 +85,7 @@ func New(d Deps) (*Set, error) {
 	}
 	s.settler = newSettler(s, d)
 	d.Replicas.Subscribe(s.roleChanged)
+	d.Replicas.Subscribe(s.settler.roleChanged)
 	return s, nil
 }
 
@@ -144,7 +145,6 @@ func (s *Set) ByTopic(topic string) (Coordinator, bool) {
 
 // roleChanged passes a new role in a partition to the coordinator whose topic has that partition, if there is one.
 func (s *Set) roleChanged(e replica.RoleEvent) {
-	s.settler.roleChanged(e)
 	if c, ok := s.ByTopic(e.Partition.Topic); ok {
 		c.RoleChanged(coordinator.RoleChange{
 			Partition: e.Partition,

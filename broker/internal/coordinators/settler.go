@@ -59,15 +59,17 @@ func (s *settler) start() { s.tasks.Go(s.run) }
 
 func (s *settler) stop() { s.tasks.Stop() }
 
+// roleChanged causes a look at once if a partition begins to wait, or if a coordinator moves here.
 func (s *settler) roleChanged(e replica.RoleEvent) {
 	p, err := s.deps.Replicas.Partition(e.Partition)
-	if err != nil || !p.WaitsForSettling() {
-		s.forgetClosure(e.Partition)
-		if e.Partition.Topic != protocol.TransactionStateTopic {
-			return
-		}
-	} else {
+	waits := err == nil && p.WaitsForSettling()
+	if waits {
 		s.closedSince(e.Partition, e.Epoch)
+	} else {
+		s.forgetClosure(e.Partition)
+	}
+	if !waits && e.Partition.Topic != protocol.TransactionStateTopic {
+		return
 	}
 	select {
 	case s.wake <- struct{}{}:
@@ -233,27 +235,4 @@ func forAll[T any](items []T, f func(T) error) error {
 	}
 	workers.Wait()
 	return errors.Join(errs...)
-}
-
-// Answer answers an inquiry of another broker, or of this one.
-func (s *Set) Answer(ctx context.Context, inquiry *txn.Inquiry) *txn.Answer {
-	if len(inquiry.Sync) == 0 {
-		return s.Transactions.Answer(ctx, inquiry)
-	}
-	answer := &txn.Answer{}
-	var mu sync.Mutex
-	_ = forAll(inquiry.Sync, func(tp protocol.TopicPartition) error { // the coordinator asks again for what the answer lacks
-		p, err := s.settler.deps.Replicas.Partition(tp)
-		if err != nil || tp.Topic != protocol.ConsumerOffsetsTopic {
-			return err
-		}
-		if err := s.settler.await(ctx, p.SyncEverywhere); err != nil {
-			return err
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		answer.Synced = append(answer.Synced, tp)
-		return nil
-	})
-	return answer
 }
