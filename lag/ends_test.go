@@ -31,7 +31,7 @@ func TestDelay(t *testing.T) {
 			var got time.Duration
 			for s := int64(0); s <= 3*3600; s += scrape {
 				one := Lag{TopicPartition: protocol.TopicPartition{Topic: "t"}, Committed: max((4*3600+s-c.behind)*rate, 0)}
-				one.setEnd((4*3600 + s) * rate, nil)
+				one.setEnd((4*3600+s)*rate, nil)
 				got = h.delay(begun.Add(time.Duration(s)*time.Second), one)
 			}
 			want := min(time.Duration(c.behind)*time.Second, 3*time.Hour)

@@ -1,6 +1,10 @@
 package replica
 
 import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
@@ -12,8 +16,8 @@ type gapList struct {
 	gaps        record.Gaps
 }
 
-// Gaps returns the gaps of a partition that this broker leads. The caller must not change them. Errors are those of
-// Replicas.Partition, Partition.Log and commitlog.Log.Gaps.
+// Gaps returns the gaps of a partition that this broker leads. The caller must not change them. Errors are
+// kerr.LeaderNotAvailable, and those of Replicas.Partition, Partition.Log and commitlog.Log.Gaps.
 func (r *Replicas) Gaps(tp protocol.TopicPartition) (record.Gaps, error) {
 	p, err := r.Partition(tp)
 	if err != nil {
@@ -23,6 +27,9 @@ func (r *Replicas) Gaps(tp protocol.TopicPartition) (record.Gaps, error) {
 	log, err := p.Log()
 	if err != nil {
 		return nil, err
+	}
+	if p.EndUnknown() { // the gap is yet to come
+		return nil, fmt.Errorf("the end of %v is not known yet: %w", tp, kerr.LeaderNotAvailable)
 	}
 	logEpoch, _ := log.Metadata.LatestEpoch()
 	if known := p.gapList.Load(); known != nil && known.leaderEpoch == leaderEpoch && known.logEpoch == logEpoch {
