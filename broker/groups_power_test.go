@@ -65,6 +65,15 @@ func (s *groupSite) losePower() {
 		n.Start()
 	}
 	poll.UntilNil(s.t, "a coordinator and a leader", func() error {
+		for _, n := range s.Nodes {
+			if n.Broker() == nil || len(n.Broker().Parts().View.Snapshot().Brokers()) < len(s.Nodes) {
+				return fmt.Errorf("broker %d does not know all brokers", n.ID)
+			}
+			// A request also replaces the client's broken connection.
+			if _, err := kmsg.NewPtrListGroupsRequest().RequestWith(s.t.Context(), s.client.Broker(int(n.ID))); err != nil {
+				return err
+			}
+		}
 		_, err := kadm.NewClient(s.client).FetchOffsets(s.t.Context(), "g")
 		ends, endsErr := kadm.NewClient(s.client).ListEndOffsets(s.t.Context(), "t")
 		return errors.Join(err, endsErr, ends.Error())

@@ -124,6 +124,7 @@ func (p *parts) routes() ([]server.Route, error) {
 		ClusterID:        p.clusterID,
 		Sizes:            p.sizes,
 		BrokerEpoch:      p.registration.Epoch,
+		Registered:       p.registration.Registered(),
 		Features:         p.features.Finalized,
 		Settings:         p.settings,
 		View:             p.view,

@@ -50,6 +50,8 @@ type Deps struct {
 	Sizes     sizing.Host // derives limits from the size of the host
 	// BrokerEpoch returns the epoch of the broker's current registration.
 	BrokerEpoch func() int64
+	// Registered is closed after the broker's first registration. It is needed if BrokerEpoch can return −1.
+	Registered <-chan struct{}
 	// Features returns the features that are on in the cluster.
 	Features func() feature.Finalized
 	// Failover detects failed brokers, so that a Metadata request can wait for their partitions' new leaders. nil: it never waits.

@@ -23,6 +23,7 @@ import (
 //     UpdateMetadata has no version.
 type fromController struct {
 	brokerEpoch  func() int64
+	registered   <-chan struct{}
 	view         *cluster.View
 	replicas     *replica.Replicas
 	coordinators *coordinators.Set
@@ -67,6 +68,15 @@ func (h *fromController) waitIdle() {
 func (h *fromController) admit(r *server.Request, controllerEpoch int32, brokerEpoch int64) error {
 	if err := clusterError(r, acl.ClusterAction); err != nil {
 		return err
+	}
+	// Before its first registration, the broker cannot tell whether a request is meant for its previous process. It would then go on
+	// as the leader in that process's leader epoch, although a power failure may have shortened its log.
+	if h.brokerEpoch() == -1 {
+		select {
+		case <-h.registered:
+		case <-r.Draining():
+			return fmt.Errorf("the broker stops before it has registered: %w", kerr.StaleBrokerEpoch)
+		}
 	}
 	// Old versions of the requests have no broker epoch, which shows as −1. An epoch above the current one is valid: this broker
 	// has just registered again, and the controller has learned the new epoch first.

@@ -95,6 +95,7 @@ func (h *handlerSet) buildClusterHandlers(d *Deps, codes errorCodes, creator *au
 	h.controller = &controllerHandlers{controller: d.Controller, view: d.View, codes: codes}
 	h.fromController = &fromController{
 		brokerEpoch:  d.BrokerEpoch,
+		registered:   d.Registered,
 		view:         d.View,
 		replicas:     d.Replicas,
 		coordinators: d.Coordinators,

@@ -23,6 +23,7 @@ type Registration struct {
 	logger      *slog.Logger
 
 	epoch       atomic.Int64
+	first       chan struct{} // closed after the first registration
 	registering chan struct{} // a lock that Register holds
 	saved       session.ID    // the session that was saved to disk; guarded by registering
 
@@ -43,6 +44,7 @@ func NewRegistration(c *Connection) *Registration {
 		logger:      c.cfg.Env.Logger,
 	}
 	r.registering = make(chan struct{}, 1)
+	r.first = make(chan struct{})
 	r.due = make(chan struct{}, 1)
 	r.epoch.Store(-1)
 	c.OnSession(func(session.Event) { async.Signal(r.due) })
@@ -52,6 +54,9 @@ func NewRegistration(c *Connection) *Registration {
 // Epoch returns the broker epoch of the current registration, −1 before the first one. The broker refuses the requests of a
 // controller that name an older epoch.
 func (r *Registration) Epoch() int64 { return r.epoch.Load() }
+
+// Registered returns a channel that is closed when the broker has its first epoch.
+func (r *Registration) Registered() <-chan struct{} { return r.first }
 
 // Register registers the broker in a session.
 func (r *Registration) Register(ctx context.Context, id session.ID) error {
@@ -65,7 +70,9 @@ func (r *Registration) Register(ctx context.Context, id session.ID) error {
 	if err != nil {
 		return err
 	}
-	r.epoch.Store(epoch)
+	if previous := r.epoch.Swap(epoch); previous == -1 {
+		close(r.first)
+	}
 	r.registeredSession.Store(int64(id))
 	if latest := r.node.Load(); latest != node { // Update has changed the endpoints meanwhile, before the znode existed
 		return r.zk.Update(ctx, id, withTimestamp(latest))
