@@ -2,22 +2,26 @@ package integration
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// stopLosingTail stops the site by a power failure that leaves only these bytes of t-0. The internal topics lose nothing.
-func (s *site) stopLosingTail(kept []byte) {
+// afterLosingTail returns the host after a power failure that leaves only these bytes of t-0. The internal topics lose nothing.
+func (s *site) afterLosingTail(kept []byte) *simulator.Host {
 	s.Helper()
 	for _, topic := range []string{protocol.ConsumerOffsetsTopic, "__share_group_state", "__transaction_state"} {
 		if log, found := s.broker.Parts().Store.Log(protocol.TopicPartition{Topic: topic}); found {
@@ -27,6 +31,12 @@ func (s *site) stopLosingTail(kept []byte) {
 	h := s.host.AfterPowerLoss(s.T, rand.New(rand.NewPCG(1, 1)))
 	s.must(h.Disk.MkdirAll("/a/t-0", 0o755))
 	s.must(vfs.WriteFile(h.Disk, firstSegment, kept, true))
+	return h
+}
+
+func (s *site) stopLosingTail(kept []byte) {
+	s.Helper()
+	h := s.afterLosingTail(kept)
 	s.stop()
 	s.host = h
 }
@@ -302,6 +312,85 @@ func TestMirrorCopiesAHugeGap(t *testing.T) {
 				rounds()
 				target.expect(mirrorstatus.Following, 0, next+1)
 				target.expectAllKeys("a b")
+			})
+		})
+	}
+}
+
+// The broker that has found the loss is gone at the switch.
+func TestLaterLeaderSkipsALostTail(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		source, members := newClusterSites(t, nil)
+		simulator.CreateTopic(t, source.client, "t", 1, nil)
+		source.write("a")
+		kept := source.segment()
+		source.write("b")
+		members[1].follow(source, mirrorconfig.ReplicationFactor, "2", "config.min.insync.replicas", "1")
+		source.stop()
+		after := map[*site]*simulator.Host{}
+		for _, s := range members {
+			after[s] = s.afterLosingTail(kept)
+		}
+		for s, h := range after {
+			s.stop()
+			s.host = h
+		}
+		members[1].start()
+		members[2].start()
+		rounds()
+		first := members[1].mirror().Topics[0].Partitions[0].Leader
+		limit := members[first].log().Config().MirrorLost[0].Limit
+		members[first].stop()
+		rounds()
+		next := members[3-first]
+		next.failOver()
+		next.write("x")
+		next.expect(mirrorstatus.Promoted, 0, limit+1)
+		next.expectLoss(1, limit, 2)
+	})
+}
+
+func TestTieredMirrorCopiesAgainAfterItsRemoteRecords(t *testing.T) {
+	withSites(t, map[string]string{"segment.bytes": "100"}, func(t *testing.T, source, target *site) {
+		target.must(target.host.Disk.MkdirAll("/remote", 0o755))
+		target.properties["rlmm.config.remote.log.metadata.topic.num.partitions"] = "1"
+		target.restartWith("gracchus.remote.url", "file:///remote")
+		source.write("a")
+		source.write("b")
+		target.follow(source, "config.remote.storage.enable", "true")
+		time.Sleep(time.Minute)
+		source.stop()
+		target.whileDown(func() { target.must(target.host.Disk.RemoveAll("/a/t-0")) })
+		target.expect(mirrorstatus.Retrying, 0, 1) // b was in the active segment
+		if lost := target.log().Config().MirrorLost[0]; lost.Limit < 2 {
+			t.Errorf("the topic lists %+v", lost)
+		}
+		source.start()
+		rounds()
+		target.expect(mirrorstatus.Following, 0, 2)
+		target.expectAllKeys("a b")
+		target.expectNoLoss()
+	})
+}
+
+// The coordinators lose a part of what they have not synced, and the offsets at the source do not change any more.
+func TestCopiedOffsetsComeRightAfterAPowerFailure(t *testing.T) {
+	for seed := range uint64(4) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			withSites(t, nil, func(t *testing.T, source, target *site) {
+				source.write("a", "b", "c")
+				source.commitFor("h", 1)
+				source.startQueueAt(1)
+				target.follow(source)
+				source.commitFor("h", 3)
+				source.startQueueAt(3)
+				target.expectQueue(3)
+				target.continueOn(target.host.AfterPowerLoss(t, rand.New(rand.NewPCG(seed, 1))))
+				rounds()
+				target.expectQueue(3)
+				target.expectOffsets(map[string]int64{"h": 3})
+				target.expectNoLoss()
 			})
 		})
 	}
