@@ -114,8 +114,7 @@ func (e *elections) becomeLeader(a acceptance) bool {
 		leaderRole := *elected // a copy, because roles are immutable
 		switch {
 		case a.gap.Exists() && a.remedy == appendLater:
-			elected.log.Tier.MarkShort()
-			leaderRole.laterGap = a.gap
+			leaderRole.laterGap = p.postponeGap(elected.log, a.gap)
 		case a.confirmed || a.gap.Exists():
 			e.shared.doubts.clear(elected.log)
 		default:

@@ -1,11 +1,16 @@
 package replica
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
 // A fetch does not block on a download from tiered storage. It gets no records at first, and reads again when the download has ended.
@@ -47,9 +52,15 @@ func (t TieredLog) completeRead(req *ReadRequest, result ReadResult) (ReadResult
 		MaxBytes:      req.MaxBytes,
 		MinOne:        req.MinOne,
 		ReadCommitted: req.ReadCommitted,
+		WithoutGaps:   req.WithoutGaps,
 	})
 	if err == nil {
 		result.Range = read.Range
+		if read.AtLastGap && req.WithoutGaps {
+			result.End = req.Offset
+		} else if read.AtLastGap {
+			result.Range = t.gapAt(req.Offset, result.End)
+		}
 		result.Aborted = append(result.Aborted, read.Aborted...)
 		return result, nil
 	}
@@ -66,3 +77,22 @@ func (t TieredLog) completeRead(req *ReadRequest, result ReadResult) (ReadResult
 	}
 	return result, nil
 }
+
+// gapAt returns a gap that begins at offset, and ends at most at upTo. A read of tiered storage skips the batches of a gap. If no
+// record follows, a consumer or a mirror needs this batch instead, or it would lag behind for as long as the partition is idle.
+func (t TieredLog) gapAt(offset, upTo int64) commitlog.Range {
+	epoch, lastOfEpoch := t.log.Tier.Lineage().EpochAt(offset)
+	if epoch < 0 { // retention has just deleted the offset
+		return commitlog.Range{}
+	}
+	gap := record.Gap(int32(min(upTo-offset, lastOfEpoch+1-offset, math.MaxInt32)))
+	gap.SetBaseOffset(offset)
+	gap.SetLeaderEpoch(epoch)
+	return commitlog.RangeOf(builtBatch{bytes.NewReader(gap)}, 0, len(gap), offset)
+}
+
+// builtBatch is a commitlog.Source in memory.
+type builtBatch struct{ *bytes.Reader }
+
+func (b builtBatch) Clone() commitlog.Source { return b }
+func (b builtBatch) Release()                {}

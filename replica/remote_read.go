@@ -48,6 +48,9 @@ func (t TieredLog) read(req RemoteRead, callReader remoteReadFunc) (result Remot
 		case errors.Is(err, ErrNotLoaded) && req.Offset < t.log.StartOffset():
 			// Retention has just deleted the remote segment. The next attempt reports that the offset is out of range.
 		case err == nil && result.Range.Len == 0 && result.Next > req.Offset: // skip a gap without records
+			if result.Next >= req.UpTo {
+				return RemoteResult{AtLastGap: true}, nil
+			}
 			req.Offset = result.Next
 		default:
 			return result, err
@@ -57,7 +60,11 @@ func (t TieredLog) read(req RemoteRead, callReader remoteReadFunc) (result Remot
 
 func (t TieredLog) readLocal(req RemoteRead) (result RemoteResult, err error) {
 	rd := &t.log.Reader
-	result.Range, err = rd.ReadRecords(req.Offset, req.MaxBytes, req.UpTo, req.MinOne)
+	if req.WithoutGaps {
+		result.Range, result.AtLastGap, err = rd.ReadWithoutGaps(req.Offset, req.MaxBytes, req.UpTo, req.MinOne)
+	} else {
+		result.Range, err = rd.ReadRecords(req.Offset, req.MaxBytes, req.UpTo, req.MinOne)
+	}
 	if result.Range.Len == 0 {
 		return result, err
 	}

@@ -41,6 +41,7 @@ type RemoteRead struct {
 	MaxBytes      int32
 	MinOne        bool // return the first batch even if it exceeds MaxBytes
 	ReadCommitted bool
+	WithoutGaps   bool // see ReadRequest
 	// Partial means that the caller might use only the first batch, and ask for the others again.
 	Partial bool
 }
@@ -54,6 +55,7 @@ type RemoteResult struct {
 	Aborted []commitlog.AbortedTxn // with ReadCommitted
 	// AbortedFrom, if not 0, means that Aborted may be incomplete. The local log must be searched from this offset on.
 	AbortedFrom int64
+	AtLastGap   bool // the range is empty, because no record lies between Offset and UpTo
 }
 
 var (

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
@@ -44,6 +45,8 @@ type roleState struct {
 	mirroring atomic.Bool
 	// truncation is nil, unless a mirror has asked that the leader truncates its log when its next epoch begins (mirror_truncate.go).
 	truncation atomic.Pointer[preparedTruncation]
+	// laterGapCause is the cause of the last gap that an election has left to Leadership.ContinueLog. logMu guards it.
+	laterGapCause replicastatus.Cause
 }
 
 // translateLogError turns the error of a log that was closed during a request into an error about

@@ -3,12 +3,11 @@ package replica
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
@@ -31,11 +30,22 @@ func (p *Partition) EndUnknown() bool {
 	return log != nil && log.Tier.EndUnknown()
 }
 
+// postponeGap closes a log until ContinueLog has appended this gap, and returns the gap. The caller holds the partition's logMu.
+func (p *Partition) postponeGap(log *commitlog.Log, gap election.Gap) election.Gap {
+	// A further election before then sees only the log's doubt, and no longer what has caused it.
+	if log.Tier.EndUnknown() && p.roleState.laterGapCause != "" {
+		gap.Cause = p.roleState.laterGapCause
+	}
+	p.roleState.laterGapCause = gap.Cause
+	log.Tier.MarkShort()
+	return gap
+}
+
 // Continuation is the state of a partition after its records in remote storage. With the zero value, the log stays as it is.
 type Continuation struct {
 	End     int64
 	Restart func(*commitlog.Log) error // durably empties the log, and lets it continue at End
-	Open    []producerstate.Producer   // the producers whose transactions must be aborted
+	Open    []producerstate.Producer   // the producers with an open transaction that no mirror will end
 }
 
 // ContinueLog lets a leader whose log end is unknown continue after the records in remote storage. The records after those are
@@ -56,9 +66,6 @@ func (l Leadership) ContinueLog(ctx context.Context, c Continuation) error {
 		a.remedy = copyAgain
 	}
 	if err := p.shared.recordLossesOf(ctx, []acceptance{a}); err != nil {
-		return err
-	}
-	if err := p.reportAborted(ctx, a, c.Open); err != nil {
 		return err
 	}
 	// setRole keeps appends and role changes out meanwhile. The function returns no new role, so the current one stays.
@@ -82,24 +89,6 @@ func (l Leadership) ContinueLog(ctx context.Context, c Continuation) error {
 	return err
 }
 
-// reportAborted reports the transactions whose outcome is among the lost records.
-func (p *Partition) reportAborted(ctx context.Context, a acceptance, open []producerstate.Producer) error {
-	if !a.gap.Exists() || len(open) == 0 {
-		return nil
-	}
-	var losses []replicastatus.Loss
-	for _, producer := range open {
-		loss := a.loss(time.Now())
-		loss.Kind = replicastatus.LostTransactionPart
-		loss.ProducerID = producer.ID
-		loss.From = producer.TxnFirstOffset
-		loss.Committed = loss.From
-		loss.Detail = "The transaction was open at the end of the records in tiered storage, and is aborted in this partition."
-		losses = append(losses, loss)
-	}
-	return p.shared.recordLosses(ctx, losses)
-}
-
 // continueLog makes the changes of ContinueLog. The caller holds the partition's logMu.
 func (r *role) continueLog(c Continuation, a acceptance) error {
 	if c.Restart != nil {
@@ -110,20 +99,26 @@ func (r *role) continueLog(c Continuation, a acceptance) error {
 	if err := r.log.Metadata.AssignLeaderEpoch(r.leaderEpoch); err != nil { // the epoch begins at the new end
 		return err
 	}
-	// The markers keep the producers' epochs. Their coordinators may still send markers with those, which the log must take.
-	// The gap comes last, because a log that has one knows its end after a crash.
-	for _, producer := range c.Open {
-		if err := r.abortTransaction(producer); err != nil {
-			return err
-		}
-	}
-	if a.remedy == appendNow {
-		if err := r.log.AppendGap(a.gap.To, r.leaderEpoch); err != nil {
-			return err
-		}
+	if err := r.skipOrAbort(a, c.Open); err != nil {
+		return err
 	}
 	if err := r.log.Flusher.Sync(r.log.EndOffset()); err != nil {
 		return err
 	}
 	return r.log.Tier.ConfirmEnd()
+}
+
+// skipOrAbort appends the gap, after which the coordinators settle the open transactions (settle.go). Without a gap, as after
+// a restore, nobody would end them, so it aborts them.
+func (r *role) skipOrAbort(a acceptance, open []producerstate.Producer) error {
+	if a.gap.Exists() && a.remedy == appendNow {
+		return r.log.AppendGap(a.gap.To, r.leaderEpoch)
+	}
+	// The markers keep the producers' epochs. Their coordinators may still send markers with those, which the log must take.
+	for _, producer := range open {
+		if err := r.abortTransaction(producer); err != nil {
+			return err
+		}
+	}
+	return nil
 }

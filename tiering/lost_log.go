@@ -68,7 +68,7 @@ func continueAfter(ctx context.Context, r *round, newLog *inventory.Log) error {
 		r.segmentStore.logger.Warn("the leader lacked records of a tiered partition, and continues after the remote ones; "+
 			"any records that were not uploaded are lost",
 			"partition", r.role.id.TopicPartition.String(), "start", newLog.Start, "lostFrom", newLog.Next,
-			"abortedTransactions", len(newLog.Open))
+			"openTransactions", len(newLog.Open))
 	}
 	return localError(err) // marks it as an error of this broker, and not of the store
 }

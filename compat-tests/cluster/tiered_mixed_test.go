@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
 // TestTieredBesideKafka lets Gracchus and Kafka 3.9.2 with Aiven's plugin take over each other's tiered partitions.
@@ -174,6 +175,11 @@ func (w *tieredMixed) electUncleanly(comeBack func()) {
 	h.awaitLeader(steadyBroker)
 	h.records = h.records[:lastUploaded+1]
 	comeBack()
+	// The checks need a record at the end of the log. So wait for the gap, and for the empty batch that settles it.
+	upTo(tieredPatience).Until(w.t, "the gap is settled", func() bool {
+		skipped := listOffset(w.t, h.client, h.topic, 0, latestOffset).offset - (lastUploaded + 1)
+		return skipped%record.GuessedGapOffsets == 1
+	})
 	h.fill()
 	h.check()
 	h.move(changingBroker, steadyBroker)

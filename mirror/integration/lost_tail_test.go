@@ -395,3 +395,22 @@ func TestCopiedOffsetsComeRightAfterAPowerFailure(t *testing.T) {
 		})
 	}
 }
+
+func TestMirrorCopiesAGapThatIsOnlyInTieredStorage(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		source.must(source.host.Disk.MkdirAll("/remote", 0o755))
+		source.properties["rlmm.config.remote.log.metadata.topic.num.partitions"] = "1"
+		source.restartWith("gracchus.remote.url", "file:///remote")
+		source.must(source.set("remote.storage.enable", "true"))
+		source.must(source.set("local.retention.ms", "1000"))
+		source.write("a")
+		source.losePower()
+		time.Sleep(10 * time.Minute)
+		end := source.log().EndOffset()
+		if start := source.log().LocalStartOffset(); start != end || end < 10_000 {
+			t.Fatalf("the source's disk has the offsets %d to %d", start, end)
+		}
+		target.follow(source)
+		target.expect(mirrorstatus.Following, 0, end)
+	})
+}

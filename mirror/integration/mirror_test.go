@@ -272,9 +272,9 @@ func TestFailoverAbortsOnlyCopiedTransactions(t *testing.T) {
 			t.Errorf("%+v", p)
 		}
 		target.losePower()
-		next := target.log().EndOffset() // after the gap
 		_, err = target.begin("shop")
 		target.must(err)
+		next := target.log().EndOffset() - 1 // the record follows a gap
 		target.continueOn(target.host)
 		rounds()
 		if target.expect(mirrorstatus.Promoted, 0, next+1); target.log().LastStableOffset() != next {

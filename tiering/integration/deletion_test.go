@@ -8,6 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cli/moves"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -109,7 +110,9 @@ func TestTieredLeaderThatMissedADeletion(t *testing.T) {
 		c.leader.Kill()
 		c.Nodes[1].Restart()
 		c.awaitLeader(2)
-		c.has(20, 30, 1)
+		next := c.skips(35, replicastatus.UncleanElection)
+		values = append(values, c.write("more", 15)...)
+		c.hasUploadedPast(20, next)
 		c.readsFrom(20, values)
 	})
 }

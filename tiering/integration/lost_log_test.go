@@ -51,7 +51,7 @@ func (c *tieredCase) loseWhileDenied(lost ...string) {
 	}
 }
 
-// skips waits for the only report about lost records, and checks that the log's gap matches it. It returns the gap's end.
+// skips waits for the only report about lost records, and checks that the log's gap matches it. It returns the next offset.
 func (c *tieredCase) skips(from int64, cause replicastatus.Cause) (next int64) {
 	c.T.Helper()
 	var losses []replicastatus.Loss
@@ -275,8 +275,9 @@ func TestTieredLostLogSurvivesCrashes(t *testing.T) {
 			c.leader.Disk = crashed[i]
 			c.restart()
 			c.await(fmt.Sprint("the log continues after crash ", i), continued)
-			if aborted, err := c.leader.MainLog(0).Reader.AbortedTransactions(10, 11); len(aborted) != 1 {
-				c.T.Fatalf("crash %d: the aborted transactions are %v, error %v", i, aborted, err)
+			log := c.leader.MainLog(0)
+			if aborted, err := log.Reader.AbortedTransactions(10, log.EndOffset()); err != nil || len(aborted) != 0 {
+				c.T.Fatalf("crash %d: the committed transaction is aborted: %v, error %v", i, aborted, err)
 			}
 		}
 		c.check(txn.AddPartitions(), txn.Produce(simulator.MainPartition(0), "next 00"), txn.End(true))

@@ -73,11 +73,11 @@ func TestTieredUncleanElectionWithoutTheStore(t *testing.T) {
 // The gap fills segments of its own, and begins the one with the later records.
 func TestTieredSegmentsWithGaps(t *testing.T) {
 	runTiered(t, 1, func(c *tieredCase) {
-		const next = 5_000_000_000
 		values := c.write("head", 10)
-		c.check(c.leader.MainLog(0).AppendGap(next, 0))
+		c.check(c.leader.MainLog(0).AppendGap(5_000_000_000, 0))
 		c.restart()
 		time.Sleep(time.Hour)
+		next := c.leader.MainLog(0).EndOffset()
 		between := time.Now().Add(-time.Second)
 		values = append(values, c.write("tail", 25)...)
 		c.hasUploadedPast(0, next)
@@ -93,6 +93,13 @@ func TestTieredSegmentsWithGaps(t *testing.T) {
 			if c.check(err); record.Batch(batch).BaseOffset() != next {
 				c.T.Errorf("a read at %d begins at %d, and not at the next record", offset, record.Batch(batch).BaseOffset())
 			}
+		}
+		for offset, want := range map[int64]bool{5: false, 10: true} { // a consumer that must get no gap, while no record follows it
+			read, err := p.Tiered(c.leader.MainLog(0)).ReadAndWait(c.T.Context(), replica.RemoteRead{Offset: offset, UpTo: 10 + 1<<31, MaxBytes: 1000, WithoutGaps: true})
+			if c.check(err); read.AtLastGap != want || read.Range.Len != int(10-offset)*75 {
+				c.T.Errorf("a read at %d without gaps gives %+v", offset, read)
+			}
+			read.Range.Release()
 		}
 		found, err := c.admin.ListOffsetsAfterMilli(c.T.Context(), between.UnixMilli(), simulator.MainTopic)
 		if got, _ := found.Lookup(simulator.MainTopic, 0); err != nil || got.Offset != next {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
-	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/remote"
@@ -116,17 +115,8 @@ func (r *Reader) readSegment(p *partition, q *query) (result replica.RemoteResul
 		return result, nil
 	case firstHeader.Last > q.segmentLast:
 		return result, fmt.Errorf("the log's leader epoch ends at offset %d, inside of a batch of %v", q.segmentLast, q.segment)
-	case isGap(firstHeader) && firstHeader.Last+1 < q.UpTo:
-		// As on the disk (commitlog.Reader.ReadRecords): some clients do not get past a response without records.
-		result.Next = firstHeader.Last + 1
-		return result, nil
 	}
 	return r.serveBatches(run, startMark, firstHeader, q)
-}
-
-// isGap reports whether a header is that of a record.Gap.
-func isGap(h commitlog.BatchHeader) bool {
-	return h.Magic >= 2 && h.Size == record.HeaderSize && h.MaxTimestamp == record.NoTimestamp
 }
 
 // serveBatches returns the run's batches from startMark on, within the query's limits. It then starts to download the next ones.
@@ -136,6 +126,10 @@ func (r *Reader) serveBatches(
 	c := r.cache
 	result.Next = q.Offset
 	upTo := min(q.UpTo, q.segmentLast+1) // the first offset that must not be returned
+	if q.WithoutGaps {                   // a gap begins a leader epoch
+		_, lastOfEpoch := remote.Lineage{Epochs: q.segment.Epochs, End: q.segment.End + 1}.EpochAt(firstHeader.Last)
+		upTo = min(upTo, lastOfEpoch+1)
+	}
 	endMark := run.endOfRead(startMark, q.byteLimit(firstHeader), upTo)
 	if endMark == startMark { // no batch fits into the limits of the read
 		// The consumer has still moved to startMark. The batches before it can now be freed for loads that wait for memory.
