@@ -143,6 +143,12 @@ func TestGapsOfElections(t *testing.T) {
 			}
 			c.wantNextOffset(10, modestGap)
 		},
+		"an empty disk loses its power before it gets its roles": func(c *lostDisks) {
+			c.restartWithoutRoles("/a")
+		},
+		"so does a disk that has lost a partition": func(c *lostDisks) {
+			c.restartWithoutRoles("/a/" + simulator.MainPartition(0).String())
+		},
 		"a single replica gets its gap in a new epoch": func(c *lostDisks) {
 			c.reassign(1)
 			c.Within(electionTime, "one replica", func() bool { return len(c.partition(1).Replicas) == 1 })
@@ -234,6 +240,20 @@ func (c *lostDisks) moveWithVolume(id int32) {
 	c.kill(c.Nodes[id-1])
 	c.Nodes[id-1].Boots++
 	c.startInOrder(id)
+}
+
+// restartWithoutRoles removes a directory of the last replica of the ISR. Its first start ends after it has loaded its logs.
+func (c *lostDisks) restartWithoutRoles(dir string) {
+	c.stopInOrder(3, 2, 1)
+	c.wipe(c.Nodes[0], dir)
+	c.startInOrder(3)
+	c.Cut(c.AllLinks(c.Nodes[0], func(machine string) bool { return machine == c.Nodes[2].Name() })...)
+	c.start(c.Nodes[0])
+	time.Sleep(500 * time.Millisecond)
+	c.Nodes[0].PowerOff(c.Random(1))
+	c.Net.Clear()
+	c.startInOrder(1)
+	c.awaitWait(false, 2)
 }
 
 // allLose is a power failure after which each broker has this share of its logs.

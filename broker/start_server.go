@@ -210,6 +210,7 @@ func (p *parts) openForClients(ctx context.Context) error {
 		ZooKeeper:     p.zk.Topics,
 		View:          p.view,
 		RolesReceived: p.replicas.Roles.Received(),
+		OnComplete:    p.store.Doubts.AllMissingNoted,
 		Logger:        p.logger,
 		HasPartitions: func() bool { return p.fromController.Partitions.Load() != 0 },
 	}

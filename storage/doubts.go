@@ -23,8 +23,11 @@ type Doubts struct {
 	dirs    Directories
 	missing missingLogs // set by load
 
-	mu          sync.Mutex // guards the fields below; never held while a file is written
-	logs        map[protocol.TopicPartition]Evidence
+	mu   sync.Mutex // guards the fields below; never held while a file is written
+	logs map[protocol.TopicPartition]Evidence
+	// keepsTraces means that the files also have what the start has shown about missing logs. The start destroys that evidence, and
+	// the broker may stop again before the controller has told it which logs it should have.
+	keepsTraces bool
 	changeCount int64 // counts the changes of the map logs
 	lastRaise   int64 // the value of changeCount when a doubt was last added or made stronger
 }
@@ -78,6 +81,23 @@ func (d *Doubts) NoteMissing(tp protocol.TopicPartition) {
 		return // the log may be in the offline directory, and Store.Create refuses to create it again
 	}
 	d.raise(tp, d.missing.evidence(tp))
+}
+
+// AllMissingNoted must be called when the broker has applied its first roles, or knows that it has none.
+func (d *Doubts) AllMissingNoted() {
+	d.mu.Lock()
+	keptTraces := d.keepsTraces
+	if keptTraces {
+		d.keepsTraces = false
+		d.changeCount++
+	}
+	d.mu.Unlock()
+	if !keptTraces {
+		return
+	}
+	for dir := range d.dirs.online() {
+		dir.failUnlessFull(d.save(dir))
+	}
 }
 
 // RaiseLimits durably records that other replicas may have acknowledged offsets up to these limits, which the logs here lack.
@@ -151,9 +171,16 @@ func (d *Doubts) save(dir *directory) error {
 		d.mu.Unlock()
 		return nil
 	}
-	logs := maps.Clone(d.logs)
+	content := fileContent{logs: map[protocol.TopicPartition]Evidence{}, directories: len(d.dirs)}
+	if d.keepsTraces {
+		content.mayLackDisk = d.missing.mayLackDisk
+		for tp := range d.missing.limits {
+			content.logs[tp] = d.missing.evidence(tp)
+		}
+	}
+	maps.Copy(content.logs, d.logs)
 	d.mu.Unlock()
-	if err := file.write(dir, logs, len(d.dirs)); err != nil {
+	if err := file.write(dir, content); err != nil {
 		return fmt.Errorf("write %s: %w", doubtsFileName, storageError(err))
 	}
 	file.contentIsKnown = true

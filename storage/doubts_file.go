@@ -36,6 +36,8 @@ type savedDoubts struct {
 	Limits map[string]map[int32]int64 `json:"limits,omitempty"`
 	// Directories is the number of the broker's log directories. It shows the next process that one has left log.dirs.
 	Directories int `json:"directories,omitempty"`
+	// MayLackDisk means that any log may be missing without a trace; see Doubts.keepsTraces.
+	MayLackDisk bool `json:"may_lack_disk,omitempty"`
 }
 
 const doubtsFileVersion = 1
@@ -61,13 +63,14 @@ type doubtsFile struct {
 	savedChangeCount atomic.Int64
 }
 
-// fileContent is what doubtsFile.read has found.
+// fileContent is what doubtsFile reads and writes.
 type fileContent struct {
 	logs map[protocol.TopicPartition]Evidence
 	// sameBoot means that the lock file's id shows that the host has not rebooted since the file was written, and that the
 	// directory is not a copy.
 	sameBoot    bool
 	directories int // 0 if the file does not say
+	mayLackDisk bool
 }
 
 // read returns the content of the file. A missing file has no doubts. read also initializes f. directories is the number of the
@@ -96,7 +99,7 @@ func (f *doubtsFile) read(dir *directory, fileID func(string) (string, error), d
 	// until a doubt arises.
 	f.contentIsKnown = sameLock && len(logs) == 0 && saved.Format == storedFormat && saved.Directories == directories
 	sameBoot := sameLock && f.ownLockID != "" // two unknown ids prove nothing
-	return fileContent{logs: logs, sameBoot: sameBoot, directories: saved.Directories}, nil
+	return fileContent{logs: logs, sameBoot: sameBoot, directories: saved.Directories, mayLackDisk: saved.MayLackDisk}, nil
 }
 
 // evidence returns the saved doubts. A file from before format 15 has no limits, so a proven loss then has no bound.
@@ -134,14 +137,14 @@ func lockID(dir *directory, fileID func(string) (string, error)) string {
 }
 
 // write replaces the file. The caller holds mu.
-func (f *doubtsFile) write(dir *directory, logs map[protocol.TopicPartition]Evidence, directories int) error {
+func (f *doubtsFile) write(dir *directory, content fileContent) error {
 	saved := savedDoubts{
-		Version: doubtsFileVersion, Format: storedFormat, Lock: f.ownLockID, Directories: directories,
+		Version: doubtsFileVersion, Format: storedFormat, Lock: f.ownLockID, Directories: content.directories, MayLackDisk: content.mayLackDisk,
 		Rebooted: map[string][]int32{}, Short: map[string][]int32{}, Missing: map[string][]int32{},
 		Limits: map[string]map[int32]int64{},
 	}
 	byDoubt := saved.byDoubt()
-	for tp, e := range logs {
+	for tp, e := range content.logs {
 		byDoubt[e.Doubt][tp.Topic] = append(byDoubt[e.Doubt][tp.Topic], tp.Partition)
 		if e.Doubt.Proven() && e.AfterReboot {
 			saved.Rebooted[tp.Topic] = append(saved.Rebooted[tp.Topic], tp.Partition)

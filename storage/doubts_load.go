@@ -41,7 +41,7 @@ func (d *Doubts) load(l *loader, fileID func(path string) (string, error)) {
 		for tp, e := range file.logs {
 			saved[tp] = saved[tp].merge(e)
 		}
-		d.missing.noteDirectory(l, dir, uncleanReboot, file.directories > len(d.dirs))
+		d.missing.noteDirectory(l, dir, uncleanReboot, file.directories > len(d.dirs) || file.mayLackDisk)
 	}
 	// Only the open logs get their saved doubts back. The logs of an offline directory are not open, so the next save drops their
 	// doubts from the files of the online directories. The offline directory's file is not rewritten, and keeps them.
@@ -49,6 +49,10 @@ func (d *Doubts) load(l *loader, fileID func(path string) (string, error)) {
 		d.raise(pl.tp, l.examine(pl, saved[pl.tp], mayHaveLostWrites[pl.dir]))
 	}
 	d.missing.findLimits(l, saved)
+	if d.missing.mayLackDisk || len(d.missing.limits) > 0 {
+		d.keepsTraces = true
+		d.changeCount++
+	}
 }
 
 // examine adds what this start shows about a log to the evidence of earlier starts.

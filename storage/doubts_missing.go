@@ -18,7 +18,7 @@ type missingLogs struct {
 	lostOtherwise map[protocol.TopicPartition]bool
 }
 
-// noteDirectory must be called before the directory's doubts are saved. hadMore means that the last process had more directories.
+// noteDirectory must be called before the directory's doubts are saved. hadMore means that an earlier process may have had a further disk.
 func (m *missingLogs) noteDirectory(l *loader, dir *directory, uncleanReboot, hadMore bool) {
 	history, err := dir.history()
 	mayBeNew := err != nil || history == NeverLoaded
@@ -39,6 +39,8 @@ func (m *missingLogs) findLimits(l *loader, saved map[protocol.TopicPartition]Ev
 		note(tp, e.Limit)
 		if e.isLossWithoutReboot() {
 			m.lostOtherwise[tp] = true
+		} else if e.AfterReboot && l.table.get(tp) == nil {
+			m.afterReboot = true
 		}
 	}
 	for dir, offsets := range l.onDisk {

@@ -22,7 +22,9 @@ func startedAfterBoot(t *testing.T, fsys vfs.FS, boot string, dirs ...string) *S
 	t.Helper()
 	cfg := kafkaIntervals(dirs...)
 	cfg.FileID = func(path string) (string, error) { return boot + path, nil }
-	return started(t, cfg, fsys)
+	s := started(t, cfg, fsys)
+	s.Doubts.AllMissingNoted()
+	return s
 }
 
 // acknowledge appends one batch with this many records, and commits it as a single replica does.
@@ -276,6 +278,7 @@ func TestEvidenceAfterStart(t *testing.T) {
 	} {
 		mem := vfstest.NewMem()
 		s := loadedAfterBoot(t, mem, "1", "/a", "/b")
+		s.Doubts.AllMissingNoted()
 		acknowledge(t, createLarge(t, s, tp("t", 0)), 10)
 		mem = killed(t, s, mem)
 		if c.change != nil {
@@ -300,6 +303,7 @@ func TestEvidenceAfterStart(t *testing.T) {
 func TestNewTopicDoesNotInheritALimit(t *testing.T) {
 	mem := vfstest.NewMem()
 	s := loadedAfterBoot(t, mem, "1", "/a")
+	s.Doubts.AllMissingNoted()
 	defer stop(t, s)
 	acknowledge(t, createLarge(t, s, tp("t", 0)), 10)
 	must(t, s.Delete(tp("t", 0)))

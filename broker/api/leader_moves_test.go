@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share"
@@ -196,5 +197,29 @@ func TestProducerAheadOfRole(t *testing.T) {
 		w.expectAfter(0, nil, 10, req, nil)
 		w.assign("t", 1, 2, 6, []int32{self, 2})
 		w.expectAfter(0, kerr.NotLeaderForPartition, 10, req, nil) // the producer is behind, and needs the hint
+	})
+}
+
+// A raised limit makes the next leader skip offsets, so a client must not be able to send one.
+func TestOnlyBrokersRaiseLimits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.lead("t", 1, 4, self, 2)
+		const limitTag = 10_000
+		raise := epochEndRequest(logend.AnyReplica, -1, logend.LastEpoch)
+		raise.Topics[0].Partitions[0].UnknownTags.Set(limitTag, []byte{0, 0, 0, 0, 0, 0, 0, 77})
+		expectLimit := func(want int64) {
+			t.Helper()
+			if log, err := w.replicas.DescribeLog(t0); err != nil || log.Limit != want {
+				t.Errorf("the limit is %d, want %d; error %v", log.Limit, want, err)
+			}
+		}
+		client := w.dial(w.clients)
+		defer client.Close()
+		w.send(client, raise, 4)
+		w.receive(client, raise)
+		expectLimit(0)
+		w.expectAfter(0, nil, 4, raise, nil)
+		expectLimit(77)
 	})
 }

@@ -29,7 +29,9 @@ type MetadataWaiter struct {
 	View          *cluster.View
 	RolesReceived <-chan struct{} // closed when the controller has told this broker which partitions it leads and follows
 	HasPartitions func() bool     // reports whether the controller has sent the states of all partitions, and with them all topics
-	Logger        *slog.Logger
+	// OnComplete is called if the metadata and the roles have arrived in time. It may be nil.
+	OnComplete func()
+	Logger     *slog.Logger
 
 	lacksTopics bool // when Wait gave up, topics were still missing that the controller must send
 }
@@ -55,6 +57,9 @@ func (w *MetadataWaiter) Wait(ctx context.Context) error {
 		return ctx.Err()
 	}
 	if err == nil {
+		if w.OnComplete != nil {
+			w.OnComplete()
+		}
 		return nil
 	}
 	w.Logger.Warn("the start goes on, although the controller has not sent all topics or all roles of this broker",
