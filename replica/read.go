@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
@@ -64,6 +65,9 @@ func (p *Partition) checkRead(r *role, req *ReadRequest) error {
 	if r.log.Tier.EndUnknown() { // the log is new, and does not know yet where the partition's records in tiered storage end
 		return unknownEndError(p.tp)
 	}
+	if req.Offset > r.log.EndOffset() && p.mayLackCommitted(r) {
+		return notLeaderError(p.tp) // OFFSET_OUT_OF_RANGE would make a consumer reset its offset, and skip or repeat records
+	}
 	if req.fromFollower() && !slices.Contains(r.replicas, req.ReplicaID) {
 		reason := kerr.UnknownLeaderEpoch      // a reassignment may have added the follower, and this broker may not know that yet
 		if req.CurrentLeaderEpoch == NoEpoch { // an error about epochs does not suit a request without one
@@ -72,6 +76,12 @@ func (p *Partition) checkRead(r *role, req *ReadRequest) error {
 		return fmt.Errorf("%v: broker %d is not one of the replicas %v: %w", p.tp, req.ReplicaID, r.replicas, reason)
 	}
 	return nil
+}
+
+// mayLackCommitted reports whether the role r does not lead, and its log may have lost records or still needs its gap. Consumers
+// fetch from a replica whose election is pending, because the metadata names it as the leader.
+func (p *Partition) mayLackCommitted(r *role) bool {
+	return r.pendingElection != nil || !r.leads() && p.shared.doubts.of(r.log) != replicastatus.NoDoubt
 }
 
 // checkReadEpoch checks the request's leader epoch, and that this broker leads if the request needs the leader.

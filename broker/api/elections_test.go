@@ -196,6 +196,27 @@ func TestElectedReplicaWaitsForTheOthers(t *testing.T) {
 	}
 }
 
+// Consumers take an elected replica for the leader. While it waits, it must not tell them that their offset is out of range.
+func TestElectedReplicaResetsNoConsumer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newElector(t)
+		e.leave(1, 3)
+		e.start(1)
+		e.tell(1)
+		p, err := e.brokers[1].replicas.Partition(t0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = p.Read(replica.ReadRequest{
+			Offset: 10, MaxBytes: 1 << 20, ReplicaID: replica.Consumer, FollowerAllowed: true,
+			CurrentLeaderEpoch: replica.NoEpoch, LastFetchedEpoch: replica.NoEpoch,
+		})
+		if !errors.Is(err, kerr.NotLeaderForPartition) {
+			t.Errorf("a read beyond the end: %v, want NOT_LEADER_OR_FOLLOWER", err)
+		}
+	})
+}
+
 // An unclean election, or one with a single replica, does not wait.
 func TestElectedReplicaNeedNotWait(t *testing.T) {
 	for name, change := range map[string]func(*replica.RoleChange){

@@ -33,7 +33,7 @@ def say(*words):
 
 
 def read(group, topics, quick):
-    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group, "log_level": 2} | (QUICK if quick else {}))
+    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group, "log_level": 4} | (QUICK if quick else {}))
     consumer.subscribe(topics)
     while group not in stopped:
         m = consumer.poll(0.2)
