@@ -96,7 +96,7 @@ func (p *Partition) skipGap(ctx context.Context, log *commitlog.Log, records []b
 	end := log.EndOffset()
 	next := nextRecordOffset(first)
 	isHole := first.BaseOffset() > end+1 // a single offset is that of a record.SyncPoint, which is empty too
-	if isHole && log.Config().Compact { // the hole may have had tombstones, which the append checks
+	if isHole && log.Config().Compact {  // the hole may have had tombstones, which the append checks
 		if next-end >= largeHole {
 			p.progress.recordGap()
 		}
