@@ -121,8 +121,8 @@ func TestVerdictsOnRandomHistories(t *testing.T) {
 			t.Fatalf("seed %d: %+v is committed after %+v", seed, victim, log)
 		}
 		isIntact := len(log) == len(whole) && logGap == nil
-		onlyCommits := !slices.ContainsFunc(whole, func(v logValue) bool { return v.state == PrepareAbort }) && whole[len(whole)-1].state != Ongoing
 		last := whole[len(whole)-1]
+		onlyCommits := last.state != Ongoing && !slices.ContainsFunc(whole, func(v logValue) bool { return v.state == PrepareAbort })
 		awaitsMarker := keepsSynced && last.commit() && last.contains(tp) && (logGap == nil || !logGap.MayHideSynced())
 		isProvable := isIntact && (whole[1].version2 || onlyCommits) || awaitsMarker
 		if victim.commit && isProvable {
