@@ -2,6 +2,7 @@ package blackout
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -168,7 +169,7 @@ func (s *site) recover(lost, behind *simulator.Node, deadline time.Time) bool {
 		stopOperator := s.electUnclean(behind)
 		defer stopOperator()
 	}
-	for len(s.running()) == 0 || len(s.leaders()) == 0 || len(s.leaderless()) > 0 {
+	for len(s.leaders()) == 0 || len(s.leaderless()) > 0 {
 		if !s.pause(250*time.Millisecond, deadline) {
 			return false
 		}
@@ -190,11 +191,17 @@ func (s *site) play(comebacks []comeback, deadline time.Time) bool {
 	return true
 }
 
+// leaderless describes the partitions that no broker leads.
 func (s *site) leaderless() (partitions []string) {
 	for tp, n := range s.leaders() {
-		if n == nil {
-			partitions = append(partitions, tp.String())
+		if n != nil {
+			continue
 		}
+		text := tp.String()
+		if p, found := s.running()[0].Broker().Parts().View.Snapshot().Partition(tp); found {
+			text += fmt.Sprintf(" (elected %d, ISR %v, ELR %v)", p.Leader, p.ISR, p.ELR)
+		}
+		partitions = append(partitions, text)
 	}
 	slices.Sort(partitions)
 	return partitions
