@@ -88,7 +88,7 @@ func (e *elector) electAll(why election.Kind, partitions []*partition, logEnds p
 	if n := e.uncleanLines.Suppressed(); n > 0 {
 		e.logger.Warn("further partitions have had an unclean election", "count", n)
 	}
-	e.queryLogs(needLogEnds)
+	e.queryLogs(needLogEnds, logEnds != nil)
 	e.awaitReplicas(absent)
 	return nil
 }
@@ -106,7 +106,7 @@ type electionOutcome struct {
 // has waited for all replicas, so no warning is needed either.
 func (p *partition) outcomeOf(newState zkmeta.PartitionState, uncleanIsPermitted bool) electionOutcome {
 	return electionOutcome{
-		countsAsUnclean: !slices.Contains(p.state.ISR, newState.Leader) && !p.isRestored(),
+		countsAsUnclean: newState.Recovering && !slices.Contains(p.state.ISR, newState.Leader) && !p.isRestored(),
 		needsWarning:    newState.Recovering && uncleanIsPermitted, // an election outside the ISR sets Recovering
 	}
 }

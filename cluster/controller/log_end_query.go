@@ -9,6 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -21,6 +22,10 @@ import (
 // logEndTimeout bounds the query.
 const logEndTimeout = 2 * time.Second
 
+// logEndBackoff is the pause before an election asks again. A broker that has just started describes its logs only when it has
+// its roles.
+const logEndBackoff = time.Second
+
 // logEndQuery lists the partitions about which each broker is asked.
 type logEndQuery map[int32][]protocol.TopicPartition
 
@@ -28,11 +33,12 @@ type logEndQuery map[int32][]protocol.TopicPartition
 type partitionLogs map[protocol.TopicPartition]map[int32]logend.Log
 
 // newLogEndQuery creates a query for the partitions with more than one live replica. With fewer, there is nothing to compare.
+// But a member of the ELR is asked even if it is alone, because its election depends on whether it has rebooted.
 func (e *elector) newLogEndQuery(partitions []*partition) logEndQuery {
 	q := logEndQuery{}
 	for _, p := range partitions {
 		live := lists.Filter(p.assignment.Replicas, e.st.onlineReplica(p))
-		if len(live) < 2 {
+		if len(live) < 2 && len(p.state.ELR) == 0 {
 			continue
 		}
 		for _, id := range live {
@@ -65,7 +71,7 @@ func (q logEndQuery) run(ctx context.Context, sender peer.Sender) partitionLogs 
 
 // queryLogs starts a query in the background. It skips the partitions in e.queries, for which a query is running already.
 // Each partition has at least two live replicas, because an election asks for logs only then. So each gets an entry in the result.
-func (e *elector) queryLogs(partitions []*partition) {
+func (e *elector) queryLogs(partitions []*partition, isRepeat bool) {
 	partitions = slices.DeleteFunc(partitions, func(p *partition) bool { return e.queries[p.TopicPartition] })
 	if len(partitions) == 0 {
 		return
@@ -75,6 +81,9 @@ func (e *elector) queryLogs(partitions []*partition) {
 	}
 	q := e.newLogEndQuery(partitions)
 	e.wg.Go(func() {
+		if isRepeat {
+			async.Sleep(e.ctx, logEndBackoff)
+		}
 		logs := q.run(e.ctx, e.sender)
 		e.inbox.put(func(ev *events) { ev.logEnds = append(ev.logEnds, logs) }) // the loop then calls electMostComplete
 	})

@@ -26,7 +26,25 @@ func (p *Partition) replaceLeader() Decision {
 	case replicastatus.IsRestored(p.State.ISR):
 		return p.electRestored()
 	}
-	return Decision{}
+	return p.electRebootedFromELR()
+}
+
+// electRebootedFromELR lets a partition come back after a power failure that its last in-sync replica has not survived. The elected
+// replica is in doubt. So it waits for the absent members, which stay in the ISR, as any replica does after a reboot.
+//
+// Nothing changes if a member of the ELR is intact. It would lead at once, although the absent member may have records that were
+// written with acks=1.
+func (p *Partition) electRebootedFromELR() Decision {
+	eligible := lists.Filter(lists.Filter(p.Replicas, p.available), p.hadAllCommitted)
+	eligible = lists.WithoutFunc(eligible, func(id int32) bool { return isDamaged(p.Logs[id]) })
+	if len(eligible) == 0 || slices.ContainsFunc(eligible, p.isIntact) {
+		return Decision{}
+	}
+	leader := first(eligible, func(id int32) bool { return p.Logs[id].AfterReboot })
+	if leader == zkmeta.NoLeader { // none has described its log yet
+		return Decision{NeedsLogs: true}
+	}
+	return p.elect(leader, append(slices.Clone(p.State.ISR), leader))
 }
 
 // forceLeader holds the unclean election that an operator has asked for. It still prefers a member of the ISR. The exception is a
