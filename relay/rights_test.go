@@ -1,6 +1,7 @@
 package relay_test
 
 import (
+	"crypto/rand"
 	"errors"
 	"strings"
 	"testing"
@@ -181,6 +182,14 @@ func TestRightsToReadCopiesBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startWithACLs(t)
 		c.allow("peer", kadm.OpClusterAction)
+		quotas, err := c.admin.AlterClientQuotas(c.ctx, []kadm.AlterClientQuotaEntry{{
+			Entity: kadm.ClientQuotaEntity{{Type: "user"}}, Ops: []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: 1000}},
+		}})
+		c.must(err)
+		c.must(quotas[0].Err)
+		value := make([]byte, 100_000) // if the first fetch counted against the quota, the second would be throttled
+		_, _ = rand.Read(value)
+		c.must(c.client.ProduceSync(c.ctx, &kgo.Record{Topic: "out", Value: value}).FirstErr())
 		for _, test := range []struct {
 			user, clientID string
 			want           error
@@ -202,6 +211,9 @@ func TestRightsToReadCopiesBack(t *testing.T) {
 			}
 			fetched, err := fetch.RequestWith(c.ctx, broker)
 			c.must(err)
+			if fetched.ThrottleMillis > 0 {
+				t.Fatalf("%+v: the fetch is throttled", test)
+			}
 			for _, code := range []int16{listed.Topics[0].Partitions[0].ErrorCode, fetched.Topics[0].Partitions[0].ErrorCode} {
 				if got := kerr.ErrorForCode(code); !errors.Is(got, test.want) {
 					t.Errorf("%+v: the error is %v", test, got)

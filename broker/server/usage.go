@@ -93,7 +93,7 @@ func (c *conn) usageOf(r *Request) (u usage) {
 
 // betweenBrokers reports whether a request counts as another broker's, by its listener or its kind.
 func betweenBrokers(r *Request) bool {
-	return r.Listener.Internal || r.route.InterBroker || isInterBrokerTxnRequest(&r.Header) || r.IsBrokerProduce()
+	return r.Listener.Internal || r.route.InterBroker || isInterBrokerTxnRequest(&r.Header) || r.IsBrokerProduce() || r.IsBrokerRead()
 }
 
 // IsBrokerProduce reports whether this is a Produce request with which a broker writes records itself, such as dead
@@ -105,7 +105,8 @@ func (r *Request) IsBrokerProduce() bool {
 
 // IsBrokerRead reports whether this is a request with which a broker reads such records back. Like a follower, it may read all topics.
 func (r *Request) IsBrokerRead() bool {
-	return r.Header.ClientID == protocol.RelayClientID && r.ServesBrokers() && r.AllowsCluster(acl.ClusterAction)
+	isRead := r.Header.Key == protocol.Fetch || r.Header.Key == protocol.ListOffsets || r.Header.Key == protocol.OffsetForLeaderEpoch
+	return isRead && r.Header.ClientID == protocol.RelayClientID && r.ServesBrokers() && r.AllowsCluster(acl.ClusterAction)
 }
 
 // throttle ends the counting for a request. If the client has exceeded a quota, it delays the reading of the connection's next

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
@@ -17,6 +18,7 @@ import (
 const (
 	readTimeout = 10 * time.Second // for each request
 	readBytes   = 1 << 20
+	readPause   = 100 * time.Millisecond // after a response without records
 
 	consumerReplicaID = -1
 	// These are special timestamps of ListOffsets.
@@ -109,7 +111,7 @@ func (r Reader) ReadFrom(ctx context.Context, from int64, use func(record.Batch)
 		return err
 	}
 	for next := max(from, start); next < end; {
-		p, err := r.fetch(ctx, next)
+		p, err := r.awaitRecords(ctx, next)
 		if err != nil {
 			return err
 		}
@@ -128,7 +130,31 @@ func (r Reader) ReadFrom(ctx context.Context, from int64, use func(record.Batch)
 	return nil
 }
 
-func (r Reader) fetch(ctx context.Context, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
+// awaitRecords fetches until a response has records, or there are none to expect. A leader sends none while it throttles this
+// broker, and while it downloads them from tiered storage.
+func (r Reader) awaitRecords(ctx context.Context, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
+	deadline := time.Now().Add(readTimeout)
+	for {
+		resp, err := r.fetch(ctx, offset)
+		if err != nil {
+			return nil, err
+		}
+		if isThrottled := resp.ThrottleMillis > 0 && len(resp.Topics) == 0; !isThrottled {
+			if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+				return nil, errWrongResponse
+			}
+			p := &resp.Topics[0].Partitions[0]
+			if p.ErrorCode != 0 || len(p.RecordBatches) > 0 || p.HighWatermark <= offset || time.Now().After(deadline) {
+				return p, kerr.ErrorForCode(p.ErrorCode)
+			}
+		}
+		if err := async.Sleep(ctx, max(time.Duration(resp.ThrottleMillis)*time.Millisecond, readPause)); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (r Reader) fetch(ctx context.Context, offset int64) (*kmsg.FetchResponse, error) {
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID = consumerReplicaID
 	req.ReplicaState.ID = consumerReplicaID
@@ -144,12 +170,5 @@ func (r Reader) fetch(ctx context.Context, offset int64) (*kmsg.FetchResponseTop
 		return nil, err
 	}
 	resp := response.(*kmsg.FetchResponse)
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return nil, err
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, errWrongResponse
-	}
-	result := &resp.Topics[0].Partitions[0]
-	return result, kerr.ErrorForCode(result.ErrorCode)
+	return resp, kerr.ErrorForCode(resp.ErrorCode)
 }
