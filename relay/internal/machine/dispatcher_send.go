@@ -18,11 +18,11 @@ const staleMS = 1000
 // release sends the batches that may go now. The relay notes each batch in its own log first, so that any later leader can repeat it.
 // The lane waits in d.committing until the high watermark of that log has passed the note.
 func (d *dispatcher) release(highWatermark, nowMS int64, e *Effects) {
-	isCommitted := func(l *lane) bool { return l.awaitedHighWatermark <= highWatermark }
 	// A batch must not overtake copies that its target has lost. Lanes can share a batch, so all of them begin again then.
 	mustInspect := slices.ContainsFunc(d.committing, func(l *lane) bool { return !l.inspection.isCurrent })
+	leaves := func(l *lane) bool { return mustInspect || l.awaitedHighWatermark <= highWatermark }
 	for _, l := range d.committing {
-		if !isCommitted(l) {
+		if !leaves(l) {
 			continue
 		}
 		if isTooOld := nowMS-l.builtMS > staleMS; isTooOld || mustInspect { // build it again
@@ -34,7 +34,7 @@ func (d *dispatcher) release(highWatermark, nowMS int64, e *Effects) {
 			d.addSend(l, e)
 		}
 	}
-	d.committing = slices.DeleteFunc(d.committing, isCommitted)
+	d.committing = slices.DeleteFunc(d.committing, leaves)
 }
 
 // uncountBatch subtracts the lane's batch from the dispatcher's total of bytes under way. That makes room for other batches.

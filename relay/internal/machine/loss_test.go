@@ -173,6 +173,23 @@ func TestOriginalsStayWhileTheTargetIsDown(t *testing.T) {
 	}
 }
 
+func TestTimeWithoutPowerDoesNotCount(t *testing.T) {
+	w := newWorld(t)
+	w.keepMS = keepMS
+	w.passOn("a")
+	w.fillSegments()
+	w.pass(keepMS / 2)
+	w.now += 2 * maxUninspectedMS
+	out := w.topics["out"]
+	out.down = true // and the view still has its old leader
+	w.load()
+	w.pass(10 * keepMS)
+	out.elect(gapOffsets, from(0))
+	out.down = false
+	w.pass(2000)
+	w.want("out", "a")
+}
+
 func TestLostStepsSendNothingTwice(t *testing.T) {
 	w := newWorld(t, "route.gone=b")
 	w.topics["out"].partitions = 3
@@ -254,6 +271,59 @@ func TestReceiptsKeepTheStoredVersion(t *testing.T) {
 		r.Decode(b.Payload())
 		if b.IsControl() && (r.Value[0] != controlVersion || b.Count() != 1) {
 			t.Errorf("the batch at %d has version %d and %d records", b.BaseOffset(), r.Value[0], b.Count())
+		}
+	}
+}
+
+// One lane waits for a commit that does not come, and its target gets a new leader. The other lane has a batch to repeat.
+func TestRetryGoesOnWhileAnotherTargetNeedsAnInspection(t *testing.T) {
+	w := newWorld(t, "route.out=a", "route.other=b")
+	w.topics["other"] = &topic{partitions: 1}
+	w.topics["out"].down = true
+	w.passOn("a")
+	w.produce(plain("b", "b"))
+	w.step() // the high watermark stands still from here on
+	w.topics["other"].elect(0, nothing)
+	for range 2 {
+		w.step()
+	}
+	if len(w.sends) != 1 || w.sends[0].Target.Topic != "out" || len(w.inspections) != 1 {
+		t.Errorf("%d sends and %d inspections have begun, want one of each", len(w.sends), len(w.inspections))
+	}
+}
+
+func TestLongKeepTimeDoesNotSwellCheckpoints(t *testing.T) {
+	const dayMS = 24 * 3_600_000
+	w := newWorld(t)
+	w.keepMS = dayMS
+	for range 2000 {
+		w.passOn("a")
+		w.pass(1000)
+	}
+	size := 0
+	for part := range w.machine.state.Receipts.Checkpoint(w.limits.ChangeBytes) {
+		size += len(part)
+	}
+	if size > 1000 {
+		t.Errorf("the receipts take %d bytes of a checkpoint", size)
+	}
+	lastCopyMS := w.now - 1000
+	if location, _ := w.machine.state.Receipts.HeldFrom(lastCopyMS+dayMS-1, dayMS); location >= w.log.end {
+		t.Error("the last original is not kept for the whole time")
+	}
+}
+
+func TestCopiesWithoutKeysAreSpreadAtAnyDistance(t *testing.T) {
+	const copiesEach = 1000
+	for _, partitions := range []int32{2, 3, 8, 12, 50} {
+		for distance := int64(1); distance <= 100; distance++ {
+			counts := make([]int, partitions)
+			for i := range copiesEach * int64(partitions) {
+				counts[new(router).choose("out", partitions, &message{sourceOffset: i * distance}).Partition]++
+			}
+			if slices.Min(counts) < copiesEach*9/10 || slices.Max(counts) > copiesEach*11/10 {
+				t.Errorf("at a distance of %d offsets, the partitions get %v", distance, counts)
+			}
 		}
 	}
 }

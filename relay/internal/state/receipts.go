@@ -22,6 +22,7 @@ type Receipts struct {
 	nextNumber int64
 	unsaved    []*Chain // their newest receipts are in ops
 	holds      []hold   // both fields ascend
+	keepMS     int64    // from the last call of HeldFrom
 	scratch    []byte   // for the copies of a receipt
 }
 
@@ -66,11 +67,14 @@ type Doubt struct {
 // Exists reports whether there is a doubt.
 func (d Doubt) Exists() bool { return d.GapEnd > 0 }
 
-// hold is the lowest location on the receipts from atMS on.
+// hold is the lowest location on some receipts, the last of which is from atMS.
 type hold struct{ atMS, location int64 }
 
-// holdResolutionMS limits the number of holds.
-const holdResolutionMS = 100
+// Receipts that are close in time share a hold, so that about maxHolds are enough however long the originals stay.
+const (
+	maxHolds  = 600
+	minHoldMS = 100
+)
 
 // LabelOf returns the label of a queued copy.
 func (qs *Queues) LabelOf(c Copy) Label {
@@ -160,9 +164,10 @@ func (rs *Receipts) SavedAt(step int64) {
 // HeldFrom returns the lowest location on the receipts of the last keepMS, and the time at which that changes. It forgets
 // older receipts. Without such a receipt the location is math.MaxInt64.
 func (rs *Receipts) HeldFrom(nowMS, keepMS int64) (location, untilMS int64) {
+	rs.keepMS = keepMS
 	for len(rs.holds) > 0 {
 		h := rs.holds[0]
-		untilMS = h.atMS + holdResolutionMS + keepMS
+		untilMS = h.atMS + keepMS
 		clockWentFarBack := nowMS < h.atMS-keepMS
 		if keepMS > 0 && nowMS < untilMS && !clockWentFarBack {
 			return h.location, untilMS
@@ -176,7 +181,9 @@ func (rs *Receipts) hold(h hold) {
 	for len(rs.holds) > 0 && rs.holds[len(rs.holds)-1].location >= h.location { // the new hold covers these
 		rs.holds = rs.holds[:len(rs.holds)-1]
 	}
-	if n := len(rs.holds); n > 0 && rs.holds[n-1].atMS/holdResolutionMS == h.atMS/holdResolutionMS {
+	periodMS := max(rs.keepMS/maxHolds, minHoldMS)
+	if last := len(rs.holds) - 1; last >= 0 && rs.holds[last].atMS/periodMS == h.atMS/periodMS {
+		rs.holds[last].atMS = max(rs.holds[last].atMS, h.atMS)
 		return
 	}
 	rs.holds = append(rs.holds, h)
