@@ -14,7 +14,11 @@ import (
 // buildKeyMap adds the dirty part of the log to the map. It ends at p.limit, or before the
 // first record that does not fit.
 func (p *pass) buildKeyMap(ctx context.Context) error {
-	p.keys = newKeyMap(keyShare(p.limits), p.limits.DedupeLoadFactor, p.limit-p.firstDirty)
+	gaps, err := p.log.Gaps(p.firstDirty)
+	if err != nil {
+		return err
+	}
+	p.keys = newKeyMap(keyShare(p.limits), p.limits.DedupeLoadFactor, gaps.Between(p.firstDirty, p.limit))
 	p.keys.extendTo(p.firstDirty - 1)
 	txns := newTransactions()
 	aborted, err := p.log.Reader.AbortedTransactions(p.firstDirty, p.limit)
