@@ -70,7 +70,9 @@ type fileContent struct {
 	// directory is not a copy.
 	sameBoot    bool
 	directories int // 0 if the file does not say
-	mayLackDisk bool
+	// showsRebootWithoutLimits means that the file is from before format 15, which began the offset limits, and from another boot.
+	showsRebootWithoutLimits bool
+	mayLackDisk              bool
 }
 
 // read returns the content of the file. A missing file has no doubts. read also initializes f. directories is the number of the
@@ -99,7 +101,11 @@ func (f *doubtsFile) read(dir *directory, fileID func(string) (string, error), d
 	// until a doubt arises.
 	f.contentIsKnown = sameLock && len(logs) == 0 && saved.Format == storedFormat && saved.Directories == directories
 	sameBoot := sameLock && f.ownLockID != "" // two unknown ids prove nothing
-	return fileContent{logs: logs, sameBoot: sameBoot, directories: saved.Directories, mayLackDisk: saved.MayLackDisk}, nil
+	otherBoot := !sameLock && f.ownLockID != "" && saved.Lock != ""
+	return fileContent{
+		logs: logs, sameBoot: sameBoot, directories: saved.Directories, mayLackDisk: saved.MayLackDisk,
+		showsRebootWithoutLimits: otherBoot && saved.Directories == 0,
+	}, nil
 }
 
 // evidence returns the saved doubts. A file from before format 15 has no limits, so a proven loss then has no bound.

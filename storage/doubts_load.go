@@ -38,6 +38,9 @@ func (d *Doubts) load(l *loader, fileID func(path string) (string, error)) {
 		// died, the kernel still has all that was written.
 		uncleanReboot := !dir.lastStopClean && !file.sameBoot
 		mayHaveLostWrites[dir] = uncleanReboot || err != nil // without a readable file, assume the worst
+		if uncleanReboot && file.showsRebootWithoutLimits {
+			l.limits[dir] = savedLimits{areUnknown: true}
+		}
 		for tp, e := range file.logs {
 			saved[tp] = saved[tp].merge(e)
 		}
@@ -67,7 +70,8 @@ func (l *loader) examine(pl *partitionLog, earlier Evidence, mayHaveLostWrites b
 		found.Doubt = replicastatus.Rebooted
 		found.Limit = l.limitOf(pl.tp)
 	}
-	if found.Doubt != replicastatus.NoDoubt && l.limits[pl.dir].isDamaged {
+	dependsOnLimit := found.Doubt.Proven() || found.Doubt == replicastatus.Rebooted && pl.log.Limit().IsNeeded()
+	if dependsOnLimit && l.limits[pl.dir].areUnknown {
 		found.Limit = replicastatus.NoLimit
 	}
 	return earlier.merge(found)

@@ -22,7 +22,7 @@ type missingLogs struct {
 func (m *missingLogs) noteDirectory(l *loader, dir *directory, uncleanReboot, hadMore bool) {
 	history, err := dir.history()
 	mayBeNew := err != nil || history == NeverLoaded
-	m.mayLackDisk = m.mayLackDisk || mayBeNew || hadMore || l.limits[dir].isDamaged
+	m.mayLackDisk = m.mayLackDisk || mayBeNew || hadMore || l.limits[dir].areUnknown
 	m.afterReboot = m.afterReboot || uncleanReboot
 }
 

@@ -20,8 +20,8 @@ const limitsFile = "gracchus-offset-limits"
 
 // savedLimits is the content of that file at the broker's start.
 type savedLimits struct {
-	limits    map[protocol.TopicPartition]int64
-	isDamaged bool // any log may have had a limit
+	limits     map[protocol.TopicPartition]int64
+	areUnknown bool // any log may have acknowledged any offset
 }
 
 // loadLimits reads the file. A clean stop has synced all logs, so a file that is still there is from an earlier crash. Kafka
@@ -41,7 +41,7 @@ func (d *directory) loadLimits() (savedLimits, error) {
 	if err != nil {
 		d.logger.Warn("a file is damaged; after a reboot, the logs in its directory may have lost any number of records",
 			"file", d.join(limitsFile), "err", err)
-		return savedLimits{isDamaged: true}, nil
+		return savedLimits{areUnknown: true}, nil
 	}
 	return savedLimits{limits: limits}, nil
 }
@@ -119,7 +119,7 @@ func (d *directory) removeLimits() error {
 func (o *offsetLimits) load(saved savedLimits) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.outdated = saved.isDamaged || len(saved.limits) > 0
+	o.outdated = saved.areUnknown || len(saved.limits) > 0
 	for tp, limit := range saved.limits {
 		if pl := o.dir.table.getInDir(o.dir, tp); pl != nil {
 			o.entries[pl] = &limitEntry{limit: limit, headroom: minOffsetHeadroom, lastAppendAt: time.Now()}

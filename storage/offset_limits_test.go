@@ -264,6 +264,10 @@ func TestEvidenceAfterStart(t *testing.T) {
 	}{
 		{"a power failure", nil, nil, rebooted(10_010)},
 		{"no file, as after a crash of Kafka", func(m *vfstest.Mem) error { return m.Remove(limits) }, nil, rebooted(0)},
+		{"a release without limits", func(m *vfstest.Mem) error {
+			must(t, m.Remove(limits))
+			return vfs.WriteFileAtomic(m, "/a/"+doubtsFileName, []byte(`{"version":1,"format":14,"lock":"1/a/.lock"}`))
+		}, nil, rebooted(replicastatus.NoLimit)},
 		{"an empty file", func(m *vfstest.Mem) error { return vfs.WriteFileAtomic(m, limits, nil) }, nil, rebooted(replicastatus.NoLimit)},
 		{"a number that is cut off", func(m *vfstest.Mem) error {
 			return vfs.WriteFileAtomic(m, limits, []byte("0\n1\nt 0 10"))
