@@ -327,3 +327,102 @@ func TestCopiesWithoutKeysAreSpreadAtAnyDistance(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusedSequenceShowsALossBeforeTheViewDoes(t *testing.T) {
+	w := newWorld(t)
+	w.passOn("a", "b")
+	out := w.topics["out"]
+	out.elect(0, from(1))
+	out.viewLag = 1
+	w.passOn("c")
+	w.pass(2000)
+	out.viewLag = 0
+	w.pass(2000)
+	w.want("out", "a", "b", "c")
+}
+
+func TestLostStepsWhileMemoryIsShort(t *testing.T) {
+	w := newWorld(t)
+	w.limits.WorkBytes = 10_000
+	w.produce(slices.Repeat([]msg{plain("", "a")}, 2*manyCopies)...)
+	w.pressure.Pending = true
+	w.loseTail(w.log.end, gapOffsets)
+	w.pass(1000)
+	if got := len(w.topics["out"].copies); got != 2*manyCopies {
+		t.Errorf("the target has %d copies, want %d", got, 2*manyCopies)
+	}
+}
+
+func TestNothingExpiresWhileATargetMayProveALostCommit(t *testing.T) {
+	w := newWorld(t, "check.max=1")
+	w.produce(half("a"))
+	w.pass(500)
+	kept := w.log.end
+	w.produce(decision("commit", "a"))
+	w.settle()
+	w.topics["out"].down = true
+	w.loseTail(kept, gapOffsets)
+	w.pass(20_000)
+	w.topics["out"].down = false
+	w.pass(20_000)
+	w.want("out", "a")
+	w.want("failed")
+}
+
+func TestOriginalsThatAreBeingDeletedAreNotQueued(t *testing.T) {
+	w := newWorld(t)
+	w.trimHangs = true
+	w.passOn("a")
+	w.fillSegments()
+	w.pass(keepMS)
+	w.topics["out"].elect(gapOffsets, from(0))
+	w.pass(1000)
+	if w.resent > 0 || len(w.losses) != 1 {
+		t.Errorf("%d copies were sent again, and the losses are %v", w.resent, w.losses)
+	}
+}
+
+func TestRepairOfMoreLostCopiesThanAStepHolds(t *testing.T) {
+	const copies = 5000
+	w := newWorld(t)
+	w.limits.ChangeBytes = 256
+	w.load()
+	w.produce(slices.Repeat([]msg{plain("", "a")}, copies)...)
+	w.settle()
+	checkpoint := w.machine.journal.checkpointOffset
+	w.topics["out"].elect(gapOffsets, from(0))
+	w.step()
+	w.inspect(0)
+	w.step()
+	if w.machine.journal.checkpointOffset == checkpoint {
+		t.Error("the repair is not in a checkpoint")
+	}
+	w.load()
+	w.pass(1000)
+	if got := len(w.topics["out"].copies); got != copies {
+		t.Errorf("the target has %d copies, want %d", got, copies)
+	}
+}
+
+// The target remembers only five batches of a producer, so it would not recognize the repeated one.
+func TestSearchAfterLostStepsCoversAnOldOpenBatch(t *testing.T) {
+	w := newWorld(t)
+	w.limits.Batch = 1
+	w.load()
+	w.passOn("a")
+	w.produce(plain("b", "b"))
+	w.step()
+	w.log.committed = w.log.end
+	w.step()
+	late := w.topics.send(w.sends[0], w.now)
+	w.sends = nil
+	w.pass(2 * clockMarginMS)
+	w.passOn("c", "d", "e", "f", "g", "h")
+	w.pass(1000)
+	kept := w.log.end
+	w.must(w.machine.Sent(late, w.now))
+	w.settle()
+	w.loseTail(kept, gapOffsets)
+	w.pass(2000)
+	w.want("out", "a", "b", "c", "d", "e", "f", "g", "h")
+}

@@ -33,6 +33,7 @@ type world struct {
 	losses      []Loss
 	resent      int
 	view        string // of the targets, as the leader last saw it
+	trimHangs   bool
 }
 
 // newWorld has the topics out, checks and failed, and a route for all records to out. settings are
@@ -170,7 +171,7 @@ func (w *world) step() {
 		w.machine.SetProducerID(w.producer)
 		w.wakeMS = w.now
 	}
-	if e.Trim > 0 {
+	if e.Trim > 0 && !w.trimHangs {
 		if e.Trim > w.log.committed {
 			w.Fatalf("the new log start %d is above the high watermark %d", e.Trim, w.log.committed)
 		}
