@@ -22,6 +22,7 @@ type AppendResult struct {
 	AppendTimeMS int64
 	LogStart     int64
 	Duplicate    bool // the batch was already in the log
+	NeedsCover   bool // with DefersCover: the batch came before its offset limit, so acks=1 must wait with NotifyCovered
 	// For acks=all, the caller passes LeaderEpoch and LastOffset+1 to NotifyAt, which reports when the batch is committed.
 	LeaderEpoch int32
 }
@@ -115,7 +116,7 @@ func (p *Partition) appendValidated(b record.Batch, appendTime int64, cfg *confi
 	if err := p.flush(written.role, cfg, info.LastOffset+1, req.Acks); err != nil {
 		return AppendResult{}, err
 	}
-	if !req.DefersCover {
+	if written.needsCover && !req.DefersCover {
 		if err := p.awaitCover(written.role, info.LastOffset+1); err != nil {
 			return AppendResult{}, err
 		}
@@ -126,6 +127,7 @@ func (p *Partition) appendValidated(b record.Batch, appendTime int64, cfg *confi
 		AppendTimeMS: appendTime,
 		LogStart:     info.LogStartOffset,
 		Duplicate:    info.Duplicate,
+		NeedsCover:   written.needsCover && req.DefersCover,
 		LeaderEpoch:  written.role.leaderEpoch,
 	}
 	if info.Duplicate {
@@ -159,6 +161,7 @@ type writtenBatch struct {
 	info           commitlog.AppendInfo
 	role           *role // at the end of the append
 	watermarkMoved bool
+	needsCover     bool // the offset limit may have held the high watermark back
 }
 
 // appendUnderLock appends while the leader epoch cannot change.
@@ -202,9 +205,10 @@ func (p *Partition) appendUnderLock(b record.Batch, req AppendRequest) (writtenB
 	if !info.Duplicate {
 		r.followers.appended(info.FirstOffset) // notes that the followers with all earlier records were caught up until now
 	}
+	needsCover := r.coveredEnd() <= info.LastOffset // ask before the high watermark does, because the limit can rise in between
 	// current has the leader epoch of r. Its ISR can be newer, because a change of the ISR does not wait for logMu.
 	current, watermarkMoved := p.Committer.advance()
-	return writtenBatch{info: info, role: current, watermarkMoved: watermarkMoved}, nil
+	return writtenBatch{info: info, role: current, watermarkMoved: watermarkMoved, needsCover: needsCover}, nil
 }
 
 // write calls the log's method for this kind of request.

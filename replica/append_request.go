@@ -22,7 +22,7 @@ type AppendRequest struct {
 	// refused if it would be the producer's first batch in the log. Otherwise it would overtake the earlier batch.
 	RetryExpected bool
 	// DefersCover lets the append return before its offsets are covered (cover.go), so that the appends to many partitions share
-	// one write. The high watermark waits in any case. With acks=1, the caller must check Committer.IsCovered.
+	// one write. The high watermark waits in any case. With acks=1, the caller must check AppendResult.NeedsCover.
 	DefersCover bool
 
 	// endsTransaction, if set, reports whether a batch ends a transaction. Such a batch is written even to a full disk.

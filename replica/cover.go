@@ -19,24 +19,19 @@ func (r *role) makeAcknowledgeable() error {
 
 // awaitCover waits until the offsets below upTo are covered, and commits them if it can. r is the role of their append.
 func (p *Partition) awaitCover(r *role, upTo int64) error {
-	if r.log.Limit().CoveredEnd() >= upTo || !r.log.Limit().IsNeeded() {
-		return nil
-	}
 	if err := r.log.Limit().Cover(upTo); err != nil {
 		return p.roleState.translateLogError(err)
 	}
 	return p.afterDiskWait(r)
 }
 
-// IsCovered reports whether the records of an append are covered. If not, a produce with acks=1 waits with NotifyCovered.
-func (c *Committer) IsCovered(result *AppendResult) bool {
-	r := c.roleState.Load()
-	return r.log != nil && r.coveredEnd() > result.LastOffset
-}
-
 // NotifyCovered is like NotifyAt, but waits only until the offsets below offset are covered.
 func (c *Committer) NotifyCovered(offset int64, epoch int32, notify func(error)) (cancel func() bool, done bool) {
-	return c.await(&c.uncovered, (*role).coveredEnd, offset, epoch, notify)
+	cancel, done = c.await(&c.uncovered, (*role).coveredEnd, offset, epoch, notify)
+	if done {
+		c.updateHighWatermark() // the syncer may come later than the producer's next request
+	}
+	return cancel, done
 }
 
 // coveredEnd returns the offset below which a leader may acknowledge records. With flush.messages=1, an append with acks=1 has

@@ -238,9 +238,12 @@ func TestProducedTogetherIsFetchedTogether(t *testing.T) {
 		w.lead("t", 3, 0)
 		c := w.dial(w.brokers)
 		defer c.Close()
+		for partition := range int32(3) { // the first record of a log waits for its offset limit, and is then committed by itself
+			w.produce("t", partition, batch(1, 1))
+		}
 		req := fetchFirst("t", 3)
 		req.MaxWaitMillis = 60_000
-		for offset := range int64(50) {
+		for offset := int64(1); offset <= 50; offset++ {
 			for i := range req.Topics[0].Partitions {
 				req.Topics[0].Partitions[i].FetchOffset = offset
 			}

@@ -87,7 +87,7 @@ func (p *produceCall) produceToPartition(ctx context.Context, topic *cluster.Top
 	case p.leaderMayChange(part, &result):
 		// The high watermark would not do, because it stands still while the ISR is smaller than min.insync.replicas.
 		p.await(part, (*replica.Committer).NotifyCopied, &result, codeAt)
-	case !part.Committer.IsCovered(&result):
+	case result.NeedsCover:
 		p.await(part, (*replica.Committer).NotifyCovered, &result, codeAt)
 	}
 }
