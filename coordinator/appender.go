@@ -30,7 +30,7 @@ type appenderConfig struct {
 
 // appender appends writes to one partition in the order in which they were queued. It appends
 // one batch at a time, and waits until that batch is acknowledged or times out. Writes that are queued
-// meanwhile share the next batch if they have the same Kind, which means the same transaction and the same acks.
+// meanwhile share the next batch if they have the same transaction and the same acks. The batch is synced if one of them asks for it.
 //
 // Each write comes from an entry, which holds the state machine of one key, such as a group. The entry
 // gets the result of its write.
@@ -71,6 +71,7 @@ type resultReceiver interface {
 // batch holds the writes that are appended together.
 type batch struct {
 	writes []queuedWrite
+	kind   Kind
 	sent   bool        // it was given to the log, or is about to be
 	timer  *time.Timer // limits the wait for the acknowledgement; nil before the log has the batch
 }
@@ -126,7 +127,7 @@ func (a *appender) run() {
 		return
 	}
 	acks := a.acks
-	if b.writes[0].Kind().Unacknowledged { // these writes do not wait for other replicas
+	if b.kind.Unacknowledged { // these writes do not wait for other replicas
 		acks = 0
 	}
 	a.log.Append(a.partition, a.epoch, records, acks, func(base int64, err error) { a.finish(b, base, err) })
@@ -154,8 +155,8 @@ func (a *appender) take(maxBytes int) *batch {
 		a.busy = false
 		return nil
 	}
-	n := batchLength(a.queue, maxBytes)
-	b := &batch{}
+	n, kind := nextBatch(a.queue, maxBytes)
+	b := &batch{kind: kind}
 	if n == len(a.queue) { // the batch takes over the whole slice, without a copy
 		b.writes = a.queue
 		a.queue = a.spare
@@ -168,18 +169,26 @@ func (a *appender) take(maxBytes int) *batch {
 	return b
 }
 
-// batchLength returns how many writes from the front of the queue have one kind and fit into maxBytes. It is at least 1.
-func batchLength(queue []queuedWrite, maxBytes int) int {
-	kind := queue[0].Kind()
+// nextBatch returns how many writes from the front of the queue can share a batch of maxBytes, and the kind of that batch.
+// n is at least 1.
+func nextBatch(queue []queuedWrite, maxBytes int) (n int, kind Kind) {
+	kind = queue[0].Kind()
 	size := record.HeaderSize + queue[0].Size()
-	n := 1
-	for ; n < len(queue) && queue[n].Kind() == kind; n++ {
+	for n = 1; n < len(queue); n++ {
+		next := queue[n].Kind()
 		size += queue[n].Size()
-		if size > maxBytes {
+		if size > maxBytes || !kind.sharesBatchWith(next) {
 			break
 		}
+		kind.Synced = kind.Synced || next.Synced
 	}
-	return n
+	return n, kind
+}
+
+// sharesBatchWith ignores Synced. Otherwise a mix of writes would need an fsync for every few of them.
+func (k Kind) sharesBatchWith(other Kind) bool {
+	other.Synced = k.Synced
+	return k == other
 }
 
 func (a *appender) build(b *batch, maxBytes int) (record.Batch, error) {
@@ -187,7 +196,7 @@ func (a *appender) build(b *batch, maxBytes int) (record.Batch, error) {
 	for i := range b.writes {
 		b.writes[i].AppendTo(a.builder)
 	}
-	return a.builder.Build(b.writes[0].Kind(), maxBytes)
+	return a.builder.Build(b.kind, maxBytes)
 }
 
 // markSent marks a batch as sent, or returns false if the appender is closed. Call it only after a.build has read the batch's
