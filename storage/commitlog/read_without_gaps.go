@@ -1,6 +1,10 @@
 package commitlog
 
-import "github.com/gracchus-mq/gracchus/protocol/record"
+import (
+	"sort"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+)
 
 // ReadWithoutGaps is ReadRecords for a consumer that must get no batch of AppendGap. The range ends before the next gap. If the
 // consumer is at a gap, and no records follow it below upTo, the range is empty and atLastGap is true.
@@ -34,12 +38,13 @@ func (rd *Reader) firstGapIn(r Range, upTo int64) (base int64, found bool, err e
 		}
 	}
 	epochs := rd.epochs.all()
-	later := len(epochs)
-	for later > 0 && epochs[later-1].offset > r.BaseOffset {
-		later--
+	later := sort.Search(len(epochs), func(i int) bool { return epochs[i].offset > r.BaseOffset })
+	if later == len(epochs) {
+		return 0, false, nil
 	}
+	rangeEnd := rd.UpperBound(r)
 	for _, epoch := range epochs[later:] {
-		if epoch.offset >= rd.UpperBound(r) {
+		if epoch.offset >= rangeEnd {
 			break
 		}
 		if isGap, err := rd.isGapAt(epoch.offset, upTo); isGap || err != nil {
