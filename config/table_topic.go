@@ -71,7 +71,7 @@ var topicProperties = []property{
 		doc: "This deletes the topic's data in tiered storage when the topic stops using it."},
 	{name: groupconfig.TopicEnable, kind: kindBool, value: "false", internal: true,
 		doc: "If this is true, share groups can write their dead letters to this topic. " +
-			"The broker then syncs it as with flush.messages=1."},
+			"The broker then syncs it before each acknowledgement, whatever its flush.messages says."},
 	{name: maxDecompressedMessage, kind: kindInt, valid: between(1, 2147483639), broker: maxDecompressedMessage, internal: true},
 	{name: copyLagMS, kind: kindLong, value: "0", valid: atLeast(-1), status: noEffect, internal: true,
 		doc: "This delays the copy of a segment to tiered storage until its records are this many milliseconds old."},

@@ -79,11 +79,13 @@ func Lacks(source, topic Topic) (lacks []string) {
 	return lacks
 }
 
-// LacksSafety is like [Lacks], but ignores max.message.bytes. It is for a dead letter topic, because the broker is allowed to
-// exceed that limit when it writes a dead letter.
+// LacksSafety is [Lacks] for a dead letter topic. It ignores max.message.bytes, which a dead letter may exceed. It also ignores the
+// flush settings, because the broker syncs each dead letter.
 func LacksSafety(source, topic Topic) []string {
 	source.Settings = maps.Clone(source.Settings)
 	delete(source.Settings, maxBytes)
+	delete(source.Settings, flushMessages)
+	delete(source.Settings, flushMS)
 	return Lacks(source, topic)
 }
 

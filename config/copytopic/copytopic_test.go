@@ -24,6 +24,9 @@ func TestLacks(t *testing.T) {
 	if got := Lacks(strong, weak); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
+	if got, want := LacksSafety(strong, weak), []string{want[0], want[2], want[4]}; !slices.Equal(got, want) {
+		t.Errorf("a dead letter topic lacks %q, want %q", got, want)
+	}
 	if got := slices.Concat(Lacks(weak, strong), Lacks(strong, Topic{}), Lacks(Topic{}, weak)); got != nil {
 		t.Errorf("a stronger or an unknown topic lacks %q", got)
 	}
