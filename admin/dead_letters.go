@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
@@ -34,23 +35,26 @@ type Counted struct {
 // CountLetters counts the letters of share groups that were not resent yet. topics has the dead letter topic of each group.
 // A count can be too high in two cases. If groups share a topic, it includes the letters of the other groups. If the user may not
 // describe the [PositionGroup], it includes the letters that were resent.
-func CountLetters(ctx context.Context, client *kadm.Client, topics map[string]string) map[string]Counted {
+func CountLetters(ctx context.Context, client *kgo.Client, topics map[string]string) map[string]Counted {
 	if len(topics) == 0 {
 		return nil
 	}
-	logs := ListLogs(ctx, client, slices.Compact(slices.Sorted(maps.Values(topics)))...) // the start and end offsets
+	admin := kadm.NewClient(client)
+	logs := ListLogs(ctx, admin, slices.Compact(slices.Sorted(maps.Values(topics)))...) // the start and end offsets
+	gaps := logs.Gaps(ctx, client)
 	var groups []string
 	for group := range topics {
 		groups = append(groups, PositionGroup(group))
 	}
-	fetched := client.FetchManyOffsets(ctx, groups...)
+	fetched := admin.FetchManyOffsets(ctx, groups...)
 	counts := map[string]Counted{}
 	for group, topic := range topics {
 		positions := fetched[PositionGroup(group)]
 		// One forbidden topic fails the list of all topics. In that case, ask for this group's topic alone.
-		topicLogs := logs
+		topicLogs, topicGaps := logs, gaps
 		if len(topics) > 1 && errors.Is(logs.Err, kerr.TopicAuthorizationFailed) {
-			topicLogs = ListLogs(ctx, client, topic)
+			topicLogs = ListLogs(ctx, admin, topic)
+			topicGaps = topicLogs.Gaps(ctx, client)
 		}
 		spans, err := topicLogs.Unsent(topic, positions.Fetched)
 		// It is no error if the positions are forbidden or do not exist. All letters then count.
@@ -61,7 +65,7 @@ func CountLetters(ctx context.Context, client *kadm.Client, topics map[string]st
 		}
 		count := Counted{Err: err}
 		for _, s := range spans {
-			count.Letters += s.End - s.Next
+			count.Letters += topicGaps[topic][s.Partition].Between(s.Next, s.End)
 		}
 		counts[group] = count
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -18,30 +19,57 @@ import (
 // gapsTimeout limits the wait for the gaps of logs. Without them, a lag is only too high.
 const gapsTimeout = 3 * time.Second
 
-// leaveOutGaps takes the gaps of the logs (record.Gap) out of the large lags. It ignores errors, because Kafka reports no gaps.
-func leaveOutGaps(ctx context.Context, client *kgo.Client, lags []GroupLag) {
-	lagging := map[string][]*PartitionLag{} // by topic
-	for _, g := range lags {
-		for i := range g.Partitions {
-			if p := &g.Partitions[i]; p.Lag() >= replicastatus.AskForGapsAt {
-				lagging[p.Topic] = append(lagging[p.Topic], p)
-			}
-		}
-	}
-	if len(lagging) == 0 {
-		return
+// TopicGaps has the gaps of logs (record.Gap), by topic and partition.
+type TopicGaps map[string]map[int32]record.Gaps
+
+// listGaps asks the leaders of topics for their gaps. It ignores errors, because Kafka reports no gaps.
+func listGaps(ctx context.Context, client *kgo.Client, topics map[string]bool) TopicGaps {
+	if len(topics) == 0 {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, gapsTimeout)
 	defer cancel()
-	topicsByLeader := leadersOfTopics(ctx, client, slices.Collect(maps.Keys(lagging)))
+	topicsByLeader := leadersOfTopics(ctx, client, slices.Collect(maps.Keys(topics)))
 	senderTo := func(broker int32) configreport.Send { return client.Broker(int(broker)).Request }
 	reports := configreport.AskBrokers[map[int32]record.Gaps](
 		ctx, senderTo, kmsg.ConfigResourceTypeTopic, replicastatus.GapsName, topicsByLeader)
+	gaps := TopicGaps{}
 	for _, ofLeader := range reports {
 		for topic, result := range ofLeader {
-			for _, p := range lagging[topic] {
-				p.inGaps = max(p.inGaps, result.Report[p.Partition].Count(p.Committed, p.End))
+			if gaps[topic] == nil {
+				gaps[topic] = map[int32]record.Gaps{}
 			}
+			maps.Copy(gaps[topic], result.Report)
+		}
+	}
+	return gaps
+}
+
+// Gaps returns the gaps of the logs, as far as their leaders report them in time. It sends no request for short logs.
+func (l Logs) Gaps(ctx context.Context, client *kgo.Client) TopicGaps {
+	long := map[string]bool{}
+	l.Ends.Each(func(end kadm.ListedOffset) {
+		if end.Offset-l.Start(end.Topic, end.Partition) >= replicastatus.AskForGapsAt {
+			long[end.Topic] = true
+		}
+	})
+	return listGaps(ctx, client, long)
+}
+
+// leaveOutGaps takes the gaps of the logs out of the lags.
+func leaveOutGaps(ctx context.Context, client *kgo.Client, lags []GroupLag) {
+	lagging := map[string]bool{}
+	for _, g := range lags {
+		for _, p := range g.Partitions {
+			if p.Lag() >= replicastatus.AskForGapsAt {
+				lagging[p.Topic] = true
+			}
+		}
+	}
+	gaps := listGaps(ctx, client, lagging)
+	for _, g := range lags {
+		for i, p := range g.Partitions {
+			g.Partitions[i].inGaps = gaps[p.Topic][p.Partition].Count(p.Committed, p.End)
 		}
 	}
 }

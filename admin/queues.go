@@ -206,7 +206,7 @@ func (r *queueReader) readEnds(ctx context.Context) {
 
 // countDead counts the dead letters that were not sent back to their queue.
 func (r *queueReader) countDead(ctx context.Context) {
-	for name, count := range CountLetters(ctx, r.admin, r.deadLetterTopics()) {
+	for name, count := range CountLetters(ctx, r.client, r.deadLetterTopics()) {
 		q := r.queues[name]
 		if errors.Is(count.Err, kerr.TopicAuthorizationFailed) { // name the topic, or the user would look for a right on the group
 			count.Err = explain.For(count.Err, "", "topic %s", q.DeadLetterTopic)

@@ -2,10 +2,13 @@ package cli
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
@@ -83,6 +86,68 @@ func TestRetentionPassesAGap(t *testing.T) {
 		time.Sleep(time.Hour)
 		if start := log.StartOffset(); start != gapEnd+2 {
 			t.Errorf("the log starts at %d, want %d", start, gapEnd+2)
+		}
+	})
+}
+
+// losePower gives a gap to each partition with unsynced records.
+func losePower(t *testing.T, c *simulator.Cluster) {
+	t.Helper()
+	c.Nodes[0].PowerOff(rand.New(rand.NewPCG(1, 1)))
+	c.Nodes[0].Start()
+	time.Sleep(time.Minute)
+}
+
+func TestResetOffsetsAcrossAGap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := useBroker(t)
+		succeed(t, "", "topic", "create", "t", "--partitions", "1")
+		succeed(t, "a\nb\n", "produce", "t")
+		if err := logOf(t, c, "t").Flusher.Sync(2); err != nil {
+			t.Fatal(err)
+		}
+		losePower(t, c)
+		succeed(t, "c\nd\n", "produce", "t")
+		afterGap := logOf(t, c, "t").EndOffset() - 2
+		if afterGap == 2 {
+			t.Fatal("the log has no gap")
+		}
+		for _, step := range []struct {
+			flag        string
+			offset, lag int64
+		}{
+			{"--to-earliest", 0, 4},
+			{"--shift-by=3", afterGap + 1, 1},
+			{"--shift-by=-2", 1, 3},
+			{"--to-offset=100", 100, 2},
+			{"--shift-by=1", afterGap + 1, 1},
+			{"--by-duration=30s", afterGap, 2},
+			{"--shift-by=-100", 0, 4},
+		} {
+			got := succeed(t, "", "group", "reset-offsets", "g", "--topic", "t", step.flag, "--execute", "--json")
+			want := fmt.Sprintf(`"newOffset":%d,"newLag":%d}`, step.offset, step.lag)
+			if !strings.Contains(strings.Join(strings.Fields(got.out), ""), want) {
+				t.Errorf("%s prints %s, want %s", step.flag, got.out, want)
+			}
+		}
+	})
+}
+
+func TestGapIsNoDeadLetter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := useBroker(t)
+		succeed(t, "", "topic", "create", "t", "--partitions", "1")
+		succeed(t, "a\n", "produce", "t")
+		losePower(t, c)
+		succeed(t, "b\n", "produce", "t")
+		log := logOf(t, c, "t")
+		gaps, err := log.Gaps(0)
+		if err != nil || len(gaps) != 1 {
+			t.Fatalf("the gaps are %v, %v; want one", gaps, err)
+		}
+		got := admin.CountLetters(t.Context(), c.Client(), map[string]string{"q": "t"})["q"]
+		if want := (admin.Counted{Letters: gaps[0].From + 1}); got != want {
+			t.Errorf("the count is %+v, want %+v", got, want)
 		}
 	})
 }

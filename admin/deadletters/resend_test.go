@@ -143,7 +143,7 @@ func (o *office) wantRecords(topic string, partition int32, committed bool, want
 func (o *office) wantCount(want int64) {
 	o.t.Helper()
 	err := poll.Within(20 * time.Second).Try(func() error { // the offsets of a transaction appear with its markers
-		got := admin.CountLetters(o.t.Context(), kadm.NewClient(o.cl.Client), map[string]string{"workers": "dlq"})["workers"]
+		got := admin.CountLetters(o.t.Context(), o.cl.Client, map[string]string{"workers": "dlq"})["workers"]
 		if got != (admin.Counted{Letters: want}) {
 			return fmt.Errorf("the count is %+v, want %d", got, want)
 		}

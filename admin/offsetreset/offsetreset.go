@@ -8,9 +8,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
 // Target says to which offsets a group is reset. At most one field is set. Without one, the target is the
@@ -37,21 +39,22 @@ var ErrNoPartition = errors.New("there is no such partition")
 // partitions for a topic, all partitions of that topic are meant. An offset outside the log is replaced by the log's start or end.
 // failures has the partitions for which there is no plan.
 func Plan(
-	ctx context.Context, client *kadm.Client, committed kadm.Offsets, wanted kadm.TopicsSet, target Target,
+	ctx context.Context, client *kgo.Client, committed kadm.Offsets, wanted kadm.TopicsSet, target Target,
 ) (plan []Offset, failures []admin.PartitionError, err error) {
 	topics := wanted.Topics()
-	logs := admin.ListLogs(ctx, client, topics...)
+	logs := admin.ListLogs(ctx, kadm.NewClient(client), topics...)
 	if logs.Err != nil {
 		return nil, nil, logs.Err
 	}
 	var offsetsAtTime kadm.ListedOffsets // only with target.At
 	if target.At != nil {
 		// Times before 1970 have special meanings in the request.
-		offsetsAtTime, err = client.ListOffsetsAfterMilli(ctx, max(target.At.UnixMilli(), 0), topics...)
+		offsetsAtTime, err = kadm.NewClient(client).ListOffsetsAfterMilli(ctx, max(target.At.UnixMilli(), 0), topics...)
 		if err != nil {
 			return nil, nil, err
 		}
 	}
+	allGaps := logs.Gaps(ctx, client)
 	plan = []Offset{}
 	for _, tp := range logs.Ends.Offsets().Sorted() {
 		isWanted := len(wanted[tp.Topic]) == 0 || wanted.Lookup(tp.Topic, tp.Partition)
@@ -73,9 +76,10 @@ func Plan(
 		if presentOffset := stored.At; found && presentOffset >= 0 {
 			p.Offset = &presentOffset
 		}
-		asked := target.of(p.Offset, start, end, atTime)
+		gaps := allGaps[tp.Topic][tp.Partition]
+		asked := target.of(p.Offset, start, end, atTime, gaps)
 		p.NewOffset = min(max(asked, start), end)
-		p.NewLag = end - p.NewOffset
+		p.NewLag = gaps.Between(p.NewOffset, end)
 		plan = append(plan, p)
 	}
 	// Report the first wanted partition that does not exist, but only if nothing else has failed. After the failure of a whole
@@ -98,7 +102,7 @@ func offsetAtTime(results kadm.ListedOffsets, topic string, partition int32) (in
 }
 
 // of returns the target offset in one partition, which may be outside of the log. atTime is the first offset at or after t.At.
-func (t Target) of(committed *int64, start, end, atTime int64) int64 {
+func (t Target) of(committed *int64, start, end, atTime int64, gaps record.Gaps) int64 {
 	present := end
 	if committed != nil {
 		present = *committed
@@ -114,7 +118,7 @@ func (t Target) of(committed *int64, start, end, atTime int64) int64 {
 		return atTime
 	case t.Shift != nil:
 		const maxShift = 1 << 62 // keeps the sum from overflowing
-		return present + min(max(*t.Shift, -maxShift), maxShift)
+		return gaps.Shift(present, min(max(*t.Shift, -maxShift), maxShift))
 	}
 	return present
 }

@@ -84,7 +84,7 @@ func PlanStart(
 	for _, topic := range topics {
 		wanted.Add(topic)
 	}
-	plan, failures, err := offsetreset.Plan(ctx, kadm.NewClient(client), currentStarts, wanted, start)
+	plan, failures, err := offsetreset.Plan(ctx, client, currentStarts, wanted, start)
 	errs := []error{err}
 	for _, f := range failures {
 		errs = append(errs, explain.For(f.Err, "", "topic %s", f.Topic))

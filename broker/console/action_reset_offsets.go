@@ -25,7 +25,7 @@ func (g resettable) newOffsets(r *request, wanted kadm.TopicsSet, target offsetr
 	if topic := offsetreset.UnreadableTopic(r.Context(), r.admin, wanted.Topics()); topic != "" {
 		return nil, r.denied("READ on the topic " + quote(topic))
 	}
-	offsets, failures, err := offsetreset.Plan(r.Context(), r.admin, g.offsets, wanted, target)
+	offsets, failures, err := offsetreset.Plan(r.Context(), r.client, g.offsets, wanted, target)
 	if admin.IsDenial(err) { // the ACLs refuse it
 		return nil, err
 	}

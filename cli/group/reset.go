@@ -200,7 +200,7 @@ func planReset(
 	if len(wanted) == 0 {
 		return nil, fmt.Errorf("group %s has no committed offsets; name the topics with --topic", name)
 	}
-	plan, failures, err := offsetreset.Plan(ctx, cl.Admin, committed, wanted, target)
+	plan, failures, err := offsetreset.Plan(ctx, cl.Client.Client, committed, wanted, target)
 	errs := []error{err}
 	for _, f := range failures {
 		if errors.Is(f.Err, offsetreset.ErrNoPartition) {

@@ -1,5 +1,7 @@
 package record
 
+import "slices"
+
 // OffsetGap is the range of offsets that one or more batches of [Gap] cover.
 type OffsetGap struct {
 	From int64 `json:"from"`
@@ -37,4 +39,23 @@ func (gaps Gaps) Skip(offset int64) int64 {
 		}
 	}
 	return offset
+}
+
+// Shift returns the offset that is n offsets after from, or before it if n is negative. Offsets in gaps do not count.
+func (gaps Gaps) Shift(from, n int64) int64 {
+	to := from + n
+	if n >= 0 {
+		for _, g := range gaps {
+			if g.To > from && max(g.From, from) < to {
+				to += g.To - max(g.From, from)
+			}
+		}
+		return to
+	}
+	for _, g := range slices.Backward(gaps) {
+		if g.From < from && min(g.To, from) > to {
+			to -= min(g.To, from) - g.From
+		}
+	}
+	return to
 }
