@@ -19,16 +19,24 @@ import (
 )
 
 // A lag leaves out the gaps of a partition (record.Gap). Most clients commit only after a record, so a group that has read everything
-// would otherwise seem far behind until the next record comes. A partition gets a gap only with a new leader epoch, so its leader is
-// asked once in each epoch, and only if a lag is large.
+// would otherwise seem far behind until the next record comes. A partition's leader is asked only if a lag is large, and again
+// in each new leader epoch.
 
 // gapsTimeout limits the wait for the leaders. A lag is too high until its leader has responded.
 const gapsTimeout = time.Second
 
+// gapsMaxAge is the time after which a leader is asked again in the same epoch, because a mirror copies gaps at any time.
+const gapsMaxAge = 5 * time.Minute
+
 // gapCache has the gaps that other leaders have reported.
 type gapCache struct {
 	mu    sync.Mutex
-	known map[leaderTerm]record.Gaps
+	known map[leaderTerm]reportedGaps
+}
+
+type reportedGaps struct {
+	gaps record.Gaps
+	at   time.Time
 }
 
 // leaderTerm is one leader epoch of a partition.
@@ -47,11 +55,11 @@ func termOf(snapshot *cluster.Snapshot, tp protocol.TopicPartition) (term leader
 	return leaderTerm{TopicPartition: tp, topicID: t.ID, leader: p.Leader, epoch: p.LeaderEpoch}, true
 }
 
-func (c *gapCache) get(term leaderTerm) (gaps record.Gaps, isKnown bool) {
+func (c *gapCache) get(term leaderTerm) (gaps record.Gaps, isRecent bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	gaps, isKnown = c.known[term]
-	return gaps, isKnown
+	known := c.known[term]
+	return known.gaps, time.Since(known.at) < gapsMaxAge
 }
 
 // add adds reported gaps, and forgets the terms that have ended.
@@ -59,13 +67,16 @@ func (c *gapCache) add(snapshot *cluster.Snapshot, reported map[leaderTerm]recor
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.known == nil {
-		c.known = map[leaderTerm]record.Gaps{}
+		c.known = map[leaderTerm]reportedGaps{}
 	}
-	maps.DeleteFunc(c.known, func(term leaderTerm, _ record.Gaps) bool {
+	maps.DeleteFunc(c.known, func(term leaderTerm, _ reportedGaps) bool {
 		current, _ := termOf(snapshot, term.TopicPartition)
 		return term != current
 	})
-	maps.Copy(c.known, reported)
+	now := time.Now()
+	for term, gaps := range reported {
+		c.known[term] = reportedGaps{gaps: gaps, at: now}
+	}
 }
 
 // Gaps returns the gaps of partitions, as far as their leaders report them in time. A partition may be named twice.

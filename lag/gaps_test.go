@@ -39,8 +39,12 @@ func TestLagsLeaveOutGaps(t *testing.T) {
 		l.setEnd("t", afterGap+1)
 		time.Sleep(time.Second)
 		check("1", "0", 1) // the record has not waited since the gap
-		if l.gapRequests != 1 {
-			t.Errorf("%d requests for gaps in one leader epoch, want 1", l.gapRequests)
+		if l.gapRequests != 2 {
+			t.Errorf("%d requests for gaps, want one after each of the two hours", l.gapRequests)
 		}
+		l.gaps = `{"0":[{"from":60,"to":5000000000},{"from":5000000001,"to":6000000000}]}` // a mirror has copied a gap
+		l.setEnd("t", 6_000_000_000)
+		time.Sleep(gapsMaxAge)
+		check("1", "300000", 1)
 	})
 }
