@@ -164,15 +164,13 @@ func TestRightsForLosses(t *testing.T) {
 		}
 		recordLosses(t, c, replicastatus.Loss{Topic: "open"}, replicastatus.Loss{Topic: "closed"},
 			replicastatus.Loss{Topic: "open", Kind: replicastatus.LostTransactionPart, TransactionalID: "x"},
-			replicastatus.Loss{Topic: "open", Kind: replicastatus.LostDeadLetters, Group: "q"},
 			replicastatus.Loss{Partition: -1, Kind: replicastatus.LostOther})
 		allow("--topic open --operation Describe", 1)
 		allow("--transactional-id x --operation Describe", 2)
-		allow("--group q --operation Describe", 3)
-		allow("--cluster --operation Describe", 5)
+		allow("--cluster --operation Describe", 4)
 		refused(t, exit.Denied, "Alter on the cluster", "cluster", "losses", "--acknowledge", listLosses(t).ID)
-		allow("--cluster --operation Alter", 5)
-		expect(t, "acknowledged 5 reports\n", "", "cluster", "losses", "--acknowledge", listLosses(t).ID)
+		allow("--cluster --operation Alter", 4)
+		expect(t, "acknowledged 4 reports\n", "", "cluster", "losses", "--acknowledge", listLosses(t).ID)
 	})
 }
 

@@ -69,7 +69,7 @@ var (
 		"Run `gracchus cluster replicate-internal-topics --execute`. It names the settings that keep a topic weak.")
 	CheckLostRecords = partitionChecks.add("lost-records", onlyWarning,
 		"Partitions have [lost committed records](losses.md), or may have, for example in a power failure or an unclean election. "+
-			"So have copies of a relay topic and dead letters that cannot be written again. The partitions of one event share a message.",
+			"Or a relay topic cannot make lost copies again. The partitions of one event share a message.",
 		"Read the whole list with `gracchus cluster losses`, produce again what you need, and acknowledge the list.")
 	CheckSetAsideRecords = partitionChecks.add("set-aside-records", onlyWarning,
 		"A replica had committed records that its leader lacked, for example after an unclean election. "+

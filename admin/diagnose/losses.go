@@ -123,8 +123,6 @@ func (c reportCause) describe(sum *lossSum, id string) Problem {
 		remedy = "compare the records of these producers in all their topics"
 	case replicastatus.LostRelayCopies:
 		what = fmt.Sprintf("Relay topics %s copies for %s", strings.Replace(verb, "has", "have", 1), text.Count(n, "partition"))
-	case replicastatus.LostDeadLetters:
-		what = fmt.Sprintf("Queues %s dead letters for %s", strings.Replace(verb, "has", "have", 1), text.Count(n, "partition"))
 	default:
 		what = fmt.Sprintf("The brokers report %s", text.CountAs(sum.losses, "other "+certaintyOf(c.certain)+" loss",
 			"other "+certaintyOf(c.certain)+" losses"))

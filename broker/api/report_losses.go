@@ -93,9 +93,8 @@ func (res *describedResource) maySeeLoss(l replicastatus.Loss) bool {
 	mayDescribe := func(t acl.ResourceType, name string) bool {
 		return name == "" || res.sender.Allows(acl.Describe, t, name)
 	}
-	namesSomething := l.Topic != "" || l.TransactionalID != "" || l.Group != ""
-	return namesSomething &&
-		mayDescribe(acl.Topic, l.Topic) && mayDescribe(acl.TransactionalID, l.TransactionalID) && mayDescribe(acl.Group, l.Group)
+	namesSomething := l.Topic != "" || l.TransactionalID != ""
+	return namesSomething && mayDescribe(acl.Topic, l.Topic) && mayDescribe(acl.TransactionalID, l.TransactionalID)
 }
 
 // acknowledgeLosses goes on if the client disconnects, so that the list is not left half removed.

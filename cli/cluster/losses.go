@@ -190,7 +190,6 @@ type listedLoss struct {
 	Count           int       `json:"count"`
 	TransactionalID string    `json:"transactionalId,omitempty"`
 	ProducerID      *int64    `json:"producerId,omitempty"`
-	Group           string    `json:"group,omitempty"`
 	Detail          string    `json:"detail,omitempty"`
 }
 
@@ -202,7 +201,7 @@ func newListedLosses(list report.LossList) ListedLosses {
 			Kind: cmp.Or(string(l.Kind), "records"), Topic: l.Topic, Partition: l.Partition,
 			From: l.From, To: l.To, CertainTo: max(l.Committed, l.From), Certain: l.Certain(),
 			Cause: string(l.Cause), Time: l.Time, Count: count,
-			TransactionalID: l.TransactionalID, Group: l.Group, Detail: l.Detail,
+			TransactionalID: l.TransactionalID, Detail: l.Detail,
 		}
 		if l.Kind == replicastatus.LostTransactionPart {
 			one.ProducerID = &l.ProducerID

@@ -24,15 +24,14 @@ type subject struct {
 	topic           string
 	partition       int32
 	transactionalID string
-	group           string
 }
 
 func subjectOf(l replicastatus.Loss) subject {
-	return subject{kind: l.Kind, topic: l.Topic, partition: l.Partition, transactionalID: l.TransactionalID, group: l.Group}
+	return subject{kind: l.Kind, topic: l.Topic, partition: l.Partition, transactionalID: l.TransactionalID}
 }
 
 func (s subject) page() int {
-	name := s.topic + "/" + strconv.Itoa(int(s.partition)) + "/" + s.transactionalID + "/" + s.group
+	name := s.topic + "/" + strconv.Itoa(int(s.partition)) + "/" + s.transactionalID
 	return int(crc32.ChecksumIEEE([]byte(name)) % zkmeta.LossPages)
 }
 
@@ -43,7 +42,6 @@ func normalize(l replicastatus.Loss, now time.Time) replicastatus.Loss {
 	}
 	l.Time = l.Time.UTC().Truncate(time.Millisecond)
 	l.TransactionalID = shorten(l.TransactionalID)
-	l.Group = shorten(l.Group)
 	l.Detail = shorten(l.Detail)
 	return l
 }

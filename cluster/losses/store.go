@@ -40,7 +40,7 @@ func New(zk *zkmeta.Client, logger *slog.Logger) *Store {
 }
 
 // Record stores reports durably. After an error, some may be stored. A report that is there already is not added again, unless it
-// was acknowledged. Two reports are the same if their kind, partition, From, transaction, group and detail are.
+// was acknowledged. Two reports are the same if their kind, partition, From, transaction and detail are.
 // A zero Time means now.
 func (s *Store) Record(ctx context.Context, losses []replicastatus.Loss) error {
 	byPage := map[int][]replicastatus.Loss{}

@@ -32,8 +32,6 @@ type Loss struct {
 	// TransactionalID and ProducerID name the transaction of a LostTransactionPart.
 	TransactionalID string `json:"transactionalId,omitempty"`
 	ProducerID      int64  `json:"producerId,omitempty"`
-	// Group is the queue or the group that a consequence concerns, if any.
-	Group string `json:"group,omitempty"`
 	// Detail is a short sentence about a consequence, for the operator. It may name other topics only if the user who may
 	// describe Topic can see their names anyway.
 	Detail string `json:"detail,omitempty"`
@@ -54,9 +52,7 @@ const (
 	LostTransactionPart LossKind = "transaction"
 	// LostRelayCopies means that a target lacks copies which its relay topic cannot make again.
 	LostRelayCopies LossKind = "relay-copies"
-	// LostDeadLetters means that a topic lacks dead letters which their queue cannot write again.
-	LostDeadLetters LossKind = "dead-letters"
-	// LostOther is any other consequence. Detail describes it.
+	// LostOther stands for reports whose details are gone. Detail says why.
 	LostOther LossKind = "other"
 )
 
@@ -85,7 +81,7 @@ func (l Loss) Certain() bool { return l.Proven || l.Committed > l.From }
 func CompareLosses(a, b Loss) int {
 	return cmp.Or(
 		cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), a.Time.Compare(b.Time), cmp.Compare(a.From, b.From),
-		cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.TransactionalID, b.TransactionalID), cmp.Compare(a.Group, b.Group))
+		cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.TransactionalID, b.TransactionalID))
 }
 
 // Cause is the reason for a Loss. The values are stored, so they must not change.

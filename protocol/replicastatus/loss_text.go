@@ -56,20 +56,13 @@ func (l Loss) Certainty() string {
 // loss of records.
 func (l Loss) Remarks() string {
 	var remarks []string
-	switch l.Kind {
-	case LostRelayCopies:
-		remarks = append(remarks, "copies of a relay topic")
-	case LostDeadLetters:
-		remarks = append(remarks, "dead letters")
-	}
 	switch {
+	case l.Kind == LostRelayCopies:
+		remarks = append(remarks, "copies of a relay topic")
 	case l.TransactionalID != "":
 		remarks = append(remarks, fmt.Sprintf("transaction %q", l.TransactionalID))
 	case l.Kind == LostTransactionPart:
 		remarks = append(remarks, fmt.Sprintf("transaction of producer %d", l.ProducerID))
-	}
-	if l.Group != "" {
-		remarks = append(remarks, fmt.Sprintf("group %q", l.Group))
 	}
 	if m := l.Merged; m.Count > 0 {
 		remarks = append(remarks, fmt.Sprintf("%d losses since %s, %d certain", m.Count, m.Since.UTC().Format("2006-01-02"), m.Certain))
