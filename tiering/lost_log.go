@@ -110,15 +110,20 @@ func continuationForMirror(found *inventory.Log, logStart int64) *inventory.Log 
 
 // findStoredLog searches the store. It ignores the segments whose deletion has begun.
 func findStoredLog(ctx context.Context, r *round) (*inventory.Log, error) {
-	if err := r.segmentStore.searches.Acquire(ctx); err != nil { // limits the searches that run at the same time
-		return nil, err
-	}
-	defer r.segmentStore.searches.Release()
 	isBeingDeleted := func(u *inventory.Upload) bool {
 		listed := r.table.Segment(u.ID)
 		return listed != nil && listed.State == remote.DeleteStarted
 	}
-	return inventory.FindLog(ctx, r.segmentStore.objects, r.table.Partition(), isBeingDeleted)
+	return r.segmentStore.findLog(ctx, r.table.Partition(), isBeingDeleted)
+}
+
+// findLog calls inventory.FindLog, and limits the searches that run at the same time.
+func (s *segmentStore) findLog(ctx context.Context, p *remote.Partition, ignore func(*inventory.Upload) bool) (*inventory.Log, error) {
+	if err := s.searches.Acquire(ctx); err != nil {
+		return nil, err
+	}
+	defer s.searches.Release()
+	return inventory.FindLog(ctx, s.objects, p, ignore)
 }
 
 // checkStoredEnd returns an error if anything suggests that the partition has later records than the found ones. The search

@@ -34,6 +34,8 @@ type Config struct {
 	View      *cluster.View
 	Topics    *zkmeta.Topics
 	Deletions *zkmeta.RemoteDeletions
+	// ElectionWait is how long an election waits for absent replicas.
+	ElectionWait time.Duration
 	// ReadFailure returns why consumers cannot read a partition's remote records, or nil.
 	ReadFailure func(p remote.Partition, logStart int64) *tierstatus.Failure
 	Producers   *pacing.Producers // slows uploads down while producers are active; if nil, they run at full speed

@@ -38,6 +38,8 @@ type segmentStore struct {
 	catalog  *catalog.Catalog
 	logger   *slog.Logger
 
+	electionWait time.Duration // Config.ElectionWait
+
 	copiers, expirers, searches *budget.Slots     // limit the concurrent uploads, deletions and searches of the store
 	quota                       *copyQuota        // limits the rate of uploads
 	producers                   *pacing.Producers // slows uploads down while producers are active
@@ -58,6 +60,8 @@ func newSegmentStore(cfg Config) *segmentStore {
 		quota:     newCopyQuota(cfg.Settings),
 		producers: cfg.Producers,
 		stats:     newStats(),
+
+		electionWait: cfg.ElectionWait,
 	}
 }
 

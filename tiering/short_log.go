@@ -30,11 +30,31 @@ func (t *task) continueShortLog(ctx context.Context, r *round, loadErr error) er
 		return continueAfter(ctx, r, later)
 	case err != nil && (time.Since(t.began) < shortLogPatience || ctx.Err() != nil):
 		return err
+	case loadErr != nil && t.isTableWorthWaitingFor(ctx):
+		return loadErr
 	case err != nil:
 		t.segmentStore.logger.Warn("cannot look for lost records in tiered storage; the partition goes on without them",
 			"partition", t.id.TopicPartition.String(), "err", err)
 	}
 	return localError(t.leadership.ContinueLog(ctx, replica.Continuation{}))
+}
+
+// isTableWorthWaitingFor reports whether the store has later records, and the table may still come. After a power failure, the
+// election of the metadata topic can wait for an absent broker. The log cannot continue without the table, which tells what is
+// being deleted.
+func (t *task) isTableWorthWaitingFor(ctx context.Context) bool {
+	log, err := t.currentLog()
+	if err != nil || time.Since(t.began) >= t.segmentStore.electionWait+shortLogPatience {
+		return false
+	}
+	if t.storedEnd == 0 { // a search is costly
+		search, cancel := context.WithTimeout(ctx, shortLogPatience)
+		defer cancel()
+		if found, err := t.segmentStore.findLog(search, &t.id, func(*inventory.Upload) bool { return false }); err == nil {
+			t.storedEnd = found.Next
+		}
+	}
+	return t.storedEnd > log.EndOffset() || ctx.Err() != nil
 }
 
 // findLaterRecords returns the log in the store if that has all local records, and later ones. Otherwise it returns nil.

@@ -57,6 +57,7 @@ type task struct {
 	// Only the task's goroutine uses these.
 	syncedTable *remote.Table // the table, once the catalog has read all metadata that was written before this role began
 	continuer   continuer     // lets a leader that has lost its local log continue after the remote records
+	storedEnd   int64         // where the records in the store end, if a short log has searched it without the table
 	reconciler  reconciler    // finds copies that the store has and the table lacks, and adds them to the table
 	copier      copier        // uploads segments
 	lateUploads lateUploads   // failed uploads whose objects may still arrive in the store after their deletion

@@ -70,6 +70,51 @@ func TestTieredUncleanElectionWithoutTheStore(t *testing.T) {
 	})
 }
 
+// After the power failure of a site, the metadata topic can wait five minutes for an absent broker.
+func TestShortLogWaitsForTheListOfSegments(t *testing.T) {
+	// electWithoutList lets broker 2 lead while the only replica of the metadata topic is down.
+	electWithoutList := func(c *tieredCase, outrun func() []string) (values []string) {
+		c.reassign(metadataTopic, 3)
+		c.alter(metadataTopic, "min.insync.replicas=1")
+		values = outrun()
+		c.Nodes[2].Kill()
+		c.Nodes[1].Start()
+		c.awaitLeader(2)
+		time.Sleep(4 * time.Minute)
+		return values
+	}
+	t.Run("the list comes back", func(t *testing.T) {
+		runTiered(t, 3, func(c *tieredCase) {
+			values := electWithoutList(c, c.outrunFollower)[:70]
+			c.Nodes[2].Start()
+			c.skips(70, replicastatus.UncleanElection)
+			c.readsFrom(0, values)
+		})
+	})
+	t.Run("the list stays away", func(t *testing.T) {
+		runTiered(t, 3, func(c *tieredCase) {
+			electWithoutList(c, c.outrunFollower)
+			c.skips(25, replicastatus.UncleanElection)
+		})
+	})
+	t.Run("the store has no later record", func(t *testing.T) {
+		runTiered(t, 3, func(c *tieredCase) {
+			electWithoutList(c, func() []string {
+				c.alter(simulator.MainTopic, "unclean.leader.election.enable=true")
+				c.fill()
+				c.Nodes[1].Kill()
+				c.write("only", 1)
+				c.leader.Kill()
+				return nil
+			})
+			if c.leader.MainLog(0).Tier.EndUnknown() {
+				c.T.Error("the partition still waits")
+			}
+			c.skips(35, replicastatus.UncleanElection)
+		})
+	})
+}
+
 // The gap fills segments of its own, and begins the one with the later records.
 func TestTieredSegmentsWithGaps(t *testing.T) {
 	runTiered(t, 1, func(c *tieredCase) {

@@ -105,17 +105,18 @@ func New(cfg Config) (_ *Storage, err error) {
 		uploads = settings.Copiers
 	}
 	s.Manager = tiering.New(tiering.Config{
-		BrokerID:    cfg.BrokerID,
-		Settings:    s.settings,
-		Store:       store,
-		Catalog:     s.catalog,
-		View:        cfg.View,
-		Producers:   cfg.Producers,
-		Topics:      cfg.ZooKeeper.Topics,
-		Deletions:   cfg.ZooKeeper.RemoteDeletions,
-		ReadFailure: s.reader.Failure,
-		Uploads:     uploads,
-		Logger:      cfg.Logger,
+		BrokerID:     cfg.BrokerID,
+		Settings:     s.settings,
+		Store:        store,
+		Catalog:      s.catalog,
+		View:         cfg.View,
+		Producers:    cfg.Producers,
+		Topics:       cfg.ZooKeeper.Topics,
+		Deletions:    cfg.ZooKeeper.RemoteDeletions,
+		ReadFailure:  s.reader.Failure,
+		Uploads:      uploads,
+		ElectionWait: cfg.Settings.Broker().Replication.ElectionWait,
+		Logger:       cfg.Logger,
 	})
 	return s, nil
 }
