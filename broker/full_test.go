@@ -3,6 +3,7 @@ package broker_test
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // On a full disk, clients get KAFKA_STORAGE_ERROR for their records, and all other requests work.
@@ -117,4 +119,48 @@ func tryCreateTopic(t *testing.T, c *kgo.Client, name string) error {
 		t.Fatal(err)
 	}
 	return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+}
+
+// After a power failure, a partition needs a gap before it serves. The reserve of a full disk is enough for that.
+func TestPowerFailureWithAFullDisk(t *testing.T) {
+	for seed := range uint64(4) {
+		synctest.Test(t, func(t *testing.T) {
+			h := simulator.NewHost()
+			properties := map[string]string{"log.dirs": "/a", "gracchus.log.reserve.bytes": "1048576"}
+			b := h.Start(t, properties)
+			c := h.Client(t, kgo.RecordRetries(0), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.DisableIdempotentWrite())
+			simulator.CreateTopic(t, c, "t", 1, nil)
+			simulator.CreateTopic(t, c, "doomed", 1, map[string]string{"flush.messages": "1"})
+			simulator.Produce(t, c, "t", 1, "before")
+			log, _ := b.Parts().Store.Log(protocol.TopicPartition{Topic: "t"})
+			if err := log.Flusher.Sync(1); err != nil {
+				t.Fatal(err)
+			}
+			capacity := h.Disk.Used() + 3_000_000
+			h.Disk.SetCapacity(capacity)
+			var err error
+			for err == nil {
+				err = c.ProduceSync(t.Context(), &kgo.Record{Topic: "doomed", Value: make([]byte, 100_000)}).FirstErr()
+			}
+			if !errors.Is(err, kerr.KafkaStorageError) {
+				t.Fatal(err)
+			}
+			h = h.AfterPowerLoss(t, rand.New(rand.NewPCG(seed, 1)))
+			c.Close()
+			simulator.Stop(t, b)
+
+			h.Disk.SetCapacity(capacity)
+			b = h.Start(t, properties)
+			defer simulator.Stop(t, b)
+			c = h.Client(t)
+			defer c.Close()
+			simulator.Consume(t, h, "t", 0, 1)
+			simulator.DeleteTopic(t, c, "doomed")
+			time.Sleep(5 * time.Second)
+			after := &kgo.Record{Topic: "t", Value: []byte("after")}
+			if err := c.ProduceSync(t.Context(), after).FirstErr(); err != nil || after.Offset < 10_000 {
+				t.Errorf("the next record has the offset %d and the error %v", after.Offset, err)
+			}
+		})
+	}
 }
