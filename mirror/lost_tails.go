@@ -48,33 +48,43 @@ func StoreLostTails(ctx context.Context, configs *zkmeta.Configs, losses []repli
 	return writes.Wait()
 }
 
-// removeLostTails takes the partitions off the list that have all their records again. It reports whether any that this broker
-// leads was still listed.
+// removeLostTails takes the partitions off the list that have all their records again, or have skipped them for good. It reports
+// whether any that this broker leads was still listed.
 func (m *Manager) removeLostTails(ctx context.Context, mirror string) (anyListed bool, _ error) {
 	complete, anyListed := m.completeTails(mirror)
 	for topic, tails := range complete {
 		// An item that has changed meanwhile stays, because it has a newer loss.
 		isComplete := func(partition int32, tail mirrorconfig.LostTail) bool { return tails[partition] == tail }
-		err := m.cfg.Topics.ConfigureMirrored(ctx, topic, mirrorconfig.Following, func(values map[string]string) error {
+		err := m.cfg.Topics.ConfigureMirrored(ctx, topic.name, topic.state, func(values map[string]string) error {
 			mirrorconfig.TopicOf(values).WithoutLost(isComplete).WriteTo(values)
 			return nil
 		})
 		if err != nil {
-			return anyListed, fmt.Errorf("topic %s: %w", topic, err)
+			return anyListed, fmt.Errorf("topic %s: %w", topic.name, err)
 		}
 	}
 	return anyListed, nil
 }
 
+// topicInState is a topic, and the state in which a leader has seen it.
+type topicInState struct {
+	name  string
+	state mirrorconfig.State
+}
+
 // completeTails returns the items that can be removed, by topic and partition.
-func (m *Manager) completeTails(mirror string) (complete map[string]map[int32]mirrorconfig.LostTail, anyListed bool) {
-	complete = map[string]map[int32]mirrorconfig.LostTail{}
+func (m *Manager) completeTails(mirror string) (complete map[topicInState]map[int32]mirrorconfig.LostTail, anyListed bool) {
+	complete = map[topicInState]map[int32]mirrorconfig.LostTail{}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for topic, leaders := range m.leaders {
+	for name, leaders := range m.leaders {
 		for partition, l := range leaders {
 			log, err := l.leadership.Log()
-			if err != nil || log.Config().Mirror != mirror || log.MirrorState() != mirrorconfig.Following {
+			if err != nil || log.Config().Mirror != mirror {
+				continue
+			}
+			topic := topicInState{name: name, state: log.MirrorState()}
+			if topic.state != mirrorconfig.Following && !topic.state.IsSwitched() { // the end of a drill truncates the gap again
 				continue
 			}
 			tail, isListed := log.Config().MirrorLost[partition]

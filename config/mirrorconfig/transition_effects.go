@@ -9,11 +9,12 @@ import (
 // These functions adjust the settings of a mirrored topic when its state changes. Each edits and returns t, which has the new
 // state, but still the stored values of the other settings. c.wanted is what the request asks for, and c.before the unchanged topic.
 //
-// The type Topic holds a topic's mirror settings. Besides the state, it has three strings that list partitions:
+// The type Topic holds a topic's mirror settings. Besides the state, it has strings that list partitions:
 //
 //   - Forks has the first offsets to discard, as partition:offset: "0:17 3:0".
 //   - Ends has the offsets at which the copy has ended, for all partitions in their order: "17 0 250".
 //   - Stopped has the partitions that cannot be copied further. For example, a "diverged" one has records that the source lacks.
+//   - Lost has the partitions that copy their last records again.
 
 // setStateOnly takes the new state, and changes no other setting.
 func setStateOnly(t Topic, _ change) (Topic, error) { return t, nil }

@@ -148,6 +148,18 @@ func TestMirrorCopiesItsLostTailAgain(t *testing.T) {
 	})
 }
 
+// The offsets of groups are copied only in the state Following. Before the lost records are back, that would lower them.
+func TestPartitionWithALostTailIsNotFollowing(t *testing.T) {
+	withShortCopy(t, func(t *testing.T, source, target *site, _ int64) {
+		source.start()
+		deadline := time.Now().Add(time.Minute)
+		for target.mirror().Topics[0].Partitions[0].State != mirrorstatus.Following && time.Now().Before(deadline) {
+			time.Sleep(100 * time.Millisecond)
+		}
+		target.expectNoLoss()
+	})
+}
+
 func TestFailoverSkipsALostTail(t *testing.T) {
 	withShortCopy(t, func(t *testing.T, _, target *site, limit int64) {
 		consumer := target.reader(kgo.NewOffset().At(3))
@@ -158,6 +170,9 @@ func TestFailoverSkipsALostTail(t *testing.T) {
 		target.expectKeys(consumer, "x y z")
 		target.expectOffsets(map[string]int64{"h": 3})
 		target.expectLoss(1, limit, 3)
+		if listed := target.log().Config().MirrorLost; len(listed) > 0 {
+			t.Errorf("the promoted topic still lists %+v", listed)
+		}
 	})
 }
 
@@ -248,6 +263,10 @@ func TestMirrorKeepsTheTailThatTheSourceHasSkipped(t *testing.T) {
 				end := source.log().EndOffset()
 				if p := target.expect(mirrorstatus.Following, 0, end); p.OpenTransaction || p.Lag() != 0 || end < 10_000 {
 					t.Fatalf("got %+v", p)
+				}
+				// The source's coordinator may abort the transaction too, but only after the gap.
+				if next, err := target.log().Reader.HeaderAt(3, end); err != nil || !next.IsControl() {
+					t.Errorf("no abort marker follows the lost transaction; error %v", err)
 				}
 				target.expectAllKeys("a b c")
 				target.expectNoLoss()
