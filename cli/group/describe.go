@@ -81,7 +81,7 @@ func describeGroup(ctx context.Context, cl connect.Cluster, name string) (Descri
 		g.addStreams(found)
 	}
 	lags, _ := admin.Lags(ctx, cl.Client.Client, found) // an end offset that cannot be read is shown as unknown
-	lag := lags[0]                              // Lags returns one entry for each group
+	lag := lags[0]                                      // Lags returns one entry for each group
 	// In lag.Partitions, the field Member points into found.Members. This map translates it to the same member in g.Members.
 	members := map[*admin.GroupMember]*groupMember{}
 	for i := range found.Members {
