@@ -81,7 +81,7 @@ type enqueueResult int
 
 const (
 	nothingToDo     enqueueResult = iota // another goroutine appends the writes
-	mustRunAppender                      // the appender was idle: call run
+	mustRunAppender                      // the appender was idle: call runInCaller
 	mustFailWrites                       // the appender is closed, and has queued nothing: fail the writes with kerr.NotCoordinator
 )
 
@@ -110,10 +110,15 @@ func (a *appender) enqueue(e resultReceiver, writes []Write, inCallback bool) en
 	return mustRunAppender
 }
 
-// run appends the next batch.
-func (a *appender) run() {
+// run appends the next batch, in a goroutine of the appender.
+func (a *appender) run() { a.appendNext(true) }
+
+// runInCaller is run for the caller of enqueue, which must not wait for the disk. It leaves synced writes to the next batch.
+func (a *appender) runInCaller() { a.appendNext(false) }
+
+func (a *appender) appendNext(maySync bool) {
 	maxBytes := a.log.MaxBatchBytes(a.partition)
-	b := a.take(maxBytes)
+	b := a.take(maxBytes, maySync)
 	if b == nil {
 		return
 	}
@@ -148,14 +153,14 @@ func (a *appender) startTimeout(b *batch) {
 }
 
 // take takes the writes of the next batch from the front of the queue. It returns nil if the queue is empty.
-func (a *appender) take(maxBytes int) *batch {
+func (a *appender) take(maxBytes int, maySync bool) *batch {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if len(a.queue) == 0 { // a.close has emptied the queue since a.run was started
 		a.busy = false
 		return nil
 	}
-	n, kind := nextBatch(a.queue, maxBytes)
+	n, kind := nextBatch(a.queue, maxBytes, maySync)
 	b := &batch{kind: kind}
 	if n == len(a.queue) { // the batch takes over the whole slice, without a copy
 		b.writes = a.queue
@@ -171,13 +176,13 @@ func (a *appender) take(maxBytes int) *batch {
 
 // nextBatch returns how many writes from the front of the queue can share a batch of maxBytes, and the kind of that batch.
 // n is at least 1.
-func nextBatch(queue []queuedWrite, maxBytes int) (n int, kind Kind) {
+func nextBatch(queue []queuedWrite, maxBytes int, maySync bool) (n int, kind Kind) {
 	kind = queue[0].Kind()
 	size := record.HeaderSize + queue[0].Size()
 	for n = 1; n < len(queue); n++ {
 		next := queue[n].Kind()
 		size += queue[n].Size()
-		if size > maxBytes || !kind.sharesBatchWith(next) {
+		if size > maxBytes || !kind.sharesBatchWith(next) || next.Synced && !maySync {
 			break
 		}
 		kind.Synced = kind.Synced || next.Synced

@@ -85,7 +85,7 @@ func (e *Entry[M, A]) end(fx *Effects[A], inCallback bool) {
 	}
 	switch afterUnlock {
 	case mustRunAppender:
-		p.appender.run()
+		p.appender.runInCaller()
 	case mustFailWrites: // the leadership has ended
 		for _, w := range fx.Writes {
 			const noOffset = -1
