@@ -30,6 +30,7 @@ func (s *State) appendData(b record.Batch) {
 	p := s.producer(b.ProducerID())
 	p.setEpoch(b.ProducerEpoch())
 	p.addBatch(cachedBatch(b)) // the last batches are remembered to detect duplicates
+	p.wroteAfterGap = s.gap.To > 0
 	p.LastTimestamp = b.MaxTimestamp()
 	if b.IsTransactional() {
 		s.consumeVerification(p)

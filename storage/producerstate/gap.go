@@ -27,12 +27,15 @@ func (s *State) appendEmpty(b record.Batch) {
 		}
 		s.gap.To = b.NextOffset()
 		s.gap.MayHideSynced = s.gap.MayHideSynced || b.MayHideSynced()
+		for _, p := range s.producers.byID {
+			p.wroteAfterGap = false
+		}
 	}
 }
 
 // mayHaveLostBatches reports whether the producer has written no batch since the last gap.
 func (s *State) mayHaveLostBatches(p *Producer) bool {
-	if s.gap.To == 0 {
+	if s.gap.To == 0 || p.wroteAfterGap {
 		return false
 	}
 	last, hasBatch := p.LastBatch()

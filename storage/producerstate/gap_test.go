@@ -76,3 +76,21 @@ func TestGapSurvivesSnapshots(t *testing.T) {
 		t.Error("a broker that does not know the entry would keep it as a producer")
 	}
 }
+
+// A marker with a new epoch makes the state forget the producer's batches. That must not count as a loss for ever.
+func TestSequenceNumbersOfLaterTransactions(t *testing.T) {
+	p := newPartition(t)
+	expect := func(s spec, want error) {
+		t.Helper()
+		if _, _, err := p.client(s); !errors.Is(err, want) {
+			t.Errorf("%+v: got %v, want %v", s, err, want)
+		}
+	}
+	p.appendEmpty(record.Gap(100))
+	p.appendEmpty(record.EndTxnMarker(1, 1, 0, true, 0)) // all batches of this epoch are lost
+	expect(spec{pid: 1, epoch: 1, seq: 7}, nil)
+	p.appendEmpty(record.EndTxnMarker(1, 2, 0, true, 0))
+	expect(spec{pid: 1, epoch: 2, seq: 7}, kerr.OutOfOrderSequenceNumber)
+	p.appendEmpty(record.Gap(100))
+	expect(spec{pid: 1, epoch: 2, seq: 7}, nil)
+}

@@ -22,6 +22,8 @@ type Producer struct {
 	// incomplete means that the field batches may lack earlier batches that the log has. That is so after a load, because a
 	// snapshot stores only the newest batch.
 	incomplete bool
+	// wroteAfterGap means that a batch follows the log's last gap, even if a new epoch has cleared batches. Snapshots lack the field.
+	wroteAfterGap bool
 	// addedInPeriod says when the leader has asked the coordinator to add this partition to the open transaction. Only version 2
 	// transactions (KIP-890) use it; see Period and BeginAdd in version2.go. Snapshots lack the field.
 	addedInPeriod Period
