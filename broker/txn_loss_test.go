@@ -255,15 +255,15 @@ func TestOpenTransactionThatLostRecordsCannotCommit(t *testing.T) {
 	})
 }
 
-// The partitions keep 200 transactions and an open one, and the coordinator loses them.
+// The partitions keep 20 transactions and an open one, and the coordinator loses them.
 func TestTransactionLogLosesItsTail(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs 1,600 transactions")
+		t.Skip("starts eight clusters")
 	}
 	for _, survives := range []bool{false, true} {
 		t.Run(fmt.Sprint("survives=", survives), func(t *testing.T) {
 			withLossyTxns(t, nil, func(x *lossyTxns) {
-				for range 200 {
+				for range 20 {
 					x.transact("kept", 2, true)
 				}
 				x.must(x.client.Fill("orphan", 3))

@@ -71,8 +71,12 @@ func (p *Partition[M, A]) Loading() bool {
 // HasGap reports whether the load has found a gap in the log.
 func (p *Partition[M, A]) HasGap() bool { return p.hasGap.Load() }
 
-// Reread gives the records that are in the log now to a loader. Its errors are those of the log.
+// Reread gives the records that are in the log now to a loader. It takes its turn with the loads. Its errors are those of the log.
 func (p *Partition[M, A]) Reread(ctx context.Context, loader Loader[M]) error {
+	if err := p.runtime.loadSlots.Acquire(ctx); err != nil {
+		return err
+	}
+	defer p.runtime.loadSlots.Release()
 	replay := Replay[M]{Loader: loader}
 	_, err := readAll(ctx, p.runtime.cfg.Log, p.Number, p.runtime.cfg.LoadBufferBytes, replay.Add)
 	return err

@@ -3,6 +3,7 @@ package txn
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
@@ -20,16 +21,23 @@ func (c *Coordinator) Answer(ctx context.Context, inquiry *Inquiry) *Answer {
 			return all
 		}
 	}
+	var mu sync.Mutex
+	var answering sync.WaitGroup // each partition waits for its disk and its replicas, and the inquiry has one timeout for all
 	for number, p := range partitions {
-		a, err := c.answerFor(ctx, p, q)
-		if err != nil {
-			continue
-		}
-		all.Covered = append(all.Covered, number)
-		all.HasGap = all.HasGap || p.HasGap()
-		all.Verdicts = append(all.Verdicts, a.Verdicts...)
-		all.Suspects = append(all.Suspects, a.Suspects...)
+		answering.Go(func() {
+			a, err := c.answerFor(ctx, p, q)
+			if err != nil {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			all.Covered = append(all.Covered, number)
+			all.HasGap = all.HasGap || p.HasGap()
+			all.Verdicts = append(all.Verdicts, a.Verdicts...)
+			all.Suspects = append(all.Suspects, a.Suspects...)
+		})
 	}
+	answering.Wait()
 	return all
 }
 
@@ -116,19 +124,8 @@ func (t *transaction) willEnd(open OpenTransaction) bool {
 
 // answerGaps is for partitions with a gap. It first dooms their transactions, so that the log has every commit that can concern them.
 func (c *Coordinator) answerGaps(ctx context.Context, p *partition, q *questions) (Answer, error) {
-	for _, e := range p.Entries() {
-		t := e.Lock()
-		r := t.doomRequest(q)
-		e.Unlock()
-		if r == nil {
-			continue
-		}
-		result := make(chan error, 1)
-		r.respond = func(r InitResult) { result <- r.Err }
-		c.dispatch(r)
-		if err := async.Result(ctx, result); err != nil {
-			return Answer{}, err
-		}
+	if err := c.doomAll(ctx, p, q); err != nil {
+		return Answer{}, err
 	}
 	h := newHistory(q)
 	if err := p.Reread(ctx, h); err != nil {
@@ -138,6 +135,29 @@ func (c *Coordinator) answerGaps(ctx context.Context, p *partition, q *questions
 		return Answer{}, err
 	}
 	return h.answer(), nil
+}
+
+// doomAll dooms the transactions that have a partition with a gap. It starts all writes before it waits, so that they share an fsync.
+func (c *Coordinator) doomAll(ctx context.Context, p *partition, q *questions) error {
+	var results []chan error
+	for _, e := range p.Entries() {
+		t := e.Lock()
+		r := t.doomRequest(q)
+		e.Unlock()
+		if r == nil {
+			continue
+		}
+		result := make(chan error, 1)
+		results = append(results, result)
+		r.respond = func(r InitResult) { result <- r.Err }
+		c.dispatch(r)
+	}
+	for _, result := range results {
+		if err := async.Result(ctx, result); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // doomRequest returns the request that dooms the transaction, or nil if that has no partition with a gap.

@@ -24,12 +24,8 @@ import (
 func (s *settler) settleGaps(ctx context.Context, partitions []*replica.Transactions) error {
 	var errs []error
 	for len(partitions) > 0 {
-		var inquiry txn.Inquiry
-		n := 0
-		for ; n < len(partitions) && len(inquiry.Gaps)+len(inquiry.Open) < maxQuestions; n++ {
-			s.addGap(&inquiry, partitions[n])
-		}
-		findings := s.set.Transactions.InquireAll(ctx, &inquiry)
+		inquiry, n := s.nextInquiry(partitions)
+		findings := s.set.Transactions.InquireAll(ctx, inquiry)
 		if findings.Incomplete != nil {
 			return findings.Incomplete
 		}
@@ -37,6 +33,17 @@ func (s *settler) settleGaps(ctx context.Context, partitions []*replica.Transact
 		partitions = partitions[n:]
 	}
 	return errors.Join(errs...)
+}
+
+// nextInquiry returns an inquiry about the first n partitions.
+func (s *settler) nextInquiry(partitions []*replica.Transactions) (inquiry *txn.Inquiry, n int) {
+	inquiry = &txn.Inquiry{}
+	producers := 0
+	for ; n < len(partitions) && len(inquiry.Gaps)+len(inquiry.Open) < maxQuestions && producers < maxProducers; n++ {
+		s.addGap(inquiry, partitions[n])
+		producers += len(partitions[n].Producers)
+	}
+	return inquiry, n
 }
 
 func (s *settler) addGap(inquiry *txn.Inquiry, t *replica.Transactions) {

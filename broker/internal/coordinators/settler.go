@@ -22,8 +22,11 @@ const (
 	// settleInterval is the time between two looks at the partitions. settleRetry replaces it at first while a gap is unsettled.
 	settleInterval = 2 * time.Second
 	settleRetry    = 50 * time.Millisecond
-	// maxQuestions bounds the partitions and the open transactions of one inquiry, and so its size.
-	maxQuestions = 2000
+	// maxQuestions bounds the partitions and the open transactions of one inquiry, and so its size. It is large, because
+	// the coordinators read their logs for each inquiry about gaps.
+	maxQuestions = 10_000
+	// maxProducers bounds the producers of those partitions, and so the size of an answer. A response may have 100 MiB.
+	maxProducers = 100_000
 )
 
 // settler works for the partitions that this broker leads. It ends the transactions that no coordinator will end, because the
