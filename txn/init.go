@@ -72,7 +72,7 @@ func (t *transaction) needsNewProducerID(r *request) bool {
 	}
 	// The partitions may know later epochs of this producer id, and transactions that must never be committed.
 	isPresentProducer := r.producerID == t.producerID && (r.epoch >= t.epoch || isRepeat)
-	if (t.is(outdated) || t.precedesGap) && (isNewProducer || isPresentProducer) {
+	if t.is(outdated|precedesGap) && (isNewProducer || isPresentProducer) {
 		return true
 	}
 	// A mirror may have copied batches of another cluster's producers, whose ids are below r.minProducerID. If t.producerID is that

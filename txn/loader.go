@@ -14,12 +14,12 @@ type loader struct {
 	ids    map[string]logValue
 
 	newestMS int64 // the latest time of a state so far
-	// beforeGap has the ids whose last record lies before a gap. The value is that gap, if it has made the id outdated.
-	beforeGap map[string]*record.OffsetGap
+	// unwritten has the ids whose state must be written again because of a gap. The value is that gap, if it has made the id outdated.
+	unwritten map[string]*record.OffsetGap
 }
 
 func newLoader(limits *Limits) *loader {
-	return &loader{limits: limits, ids: map[string]logValue{}, beforeGap: map[string]*record.OffsetGap{}}
+	return &loader{limits: limits, ids: map[string]logValue{}, unwritten: map[string]*record.OffsetGap{}}
 }
 
 func (l *loader) Add(r coordinator.Record) error {
@@ -27,7 +27,7 @@ func (l *loader) Add(r coordinator.Record) error {
 	if err != nil {
 		return err
 	}
-	delete(l.beforeGap, string(id))
+	delete(l.unwritten, string(id))
 	if r.Value == nil {
 		delete(l.ids, string(id))
 		return nil
@@ -57,9 +57,7 @@ func (l *loader) Finish(time.Time) map[string]*transaction {
 	ids := make(map[string]*transaction, len(l.ids))
 	for id, v := range l.ids {
 		t := loadedTransaction(id, l.limits, v)
-		gap, precedesGap := l.beforeGap[id]
-		t.precedesGap = precedesGap
-		t.unwritten = gap != nil
+		_, t.unwritten = l.unwritten[id]
 		ids[id] = t
 	}
 	return ids

@@ -39,6 +39,8 @@ const (
 	mustAbort
 	// outdated means that the transaction log may have lost later states of this producer id. See outdated.go.
 	outdated
+	// precedesGap means that the producer id was handed out before a gap of the transaction log, which has spared it.
+	precedesGap
 )
 
 func (v *logValue) is(f flags) bool { return v.flags&f != 0 }

@@ -25,13 +25,21 @@ func (l *loader) AddGap(b record.Batch) {
 	gap := &record.OffsetGap{From: b.BaseOffset(), To: b.NextOffset()}
 	idleBeforeMS := l.newestMS - 2*syncAfterIdle.Milliseconds() // twice, because the clocks of two coordinators can differ
 	for id, v := range l.ids {
-		syncsNextRecord := v.is(durable) || v.state == Empty || v.updateMS < idleBeforeMS
-		if v.is(outdated) || syncsNextRecord && !b.MayHideSynced() {
-			l.beforeGap[id] = l.beforeGap[id] // adds the id, and keeps what an earlier gap has set
+		if v.is(outdated) {
 			continue
 		}
-		l.ids[id] = v.giveUp()
-		l.beforeGap[id] = gap
+		syncsNextRecord := v.is(durable) || v.state == Empty
+		wasIdle := v.updateMS < idleBeforeMS
+		if b.MayHideSynced() || !syncsNextRecord && !wasIdle {
+			l.ids[id] = v.giveUp()
+			l.unwritten[id] = gap
+			continue
+		}
+		v.flags |= precedesGap
+		l.ids[id] = v
+		if !syncsNextRecord { // only the records of other ids show that it was idle, and compaction will remove those
+			l.unwritten[id] = nil
+		}
 	}
 }
 
@@ -52,7 +60,7 @@ func (v logValue) giveUp() logValue {
 func (c *Coordinator) reportOutdated(ctx context.Context, number int32, loaded coordinator.Loader[*transaction]) error {
 	l := loaded.(*loader)
 	var losses []replicastatus.Loss
-	for id, gap := range l.beforeGap {
+	for id, gap := range l.unwritten {
 		if gap == nil {
 			continue
 		}
@@ -74,7 +82,7 @@ func (t *transaction) isOutdatedFor(producerID int64, epoch int16) bool {
 	if producerID != t.producerID {
 		return false
 	}
-	return t.is(outdated) && epoch >= t.epoch || t.precedesGap && epoch > t.epoch && t.state != Ongoing
+	return t.is(outdated) && epoch >= t.epoch || t.is(precedesGap) && epoch > t.epoch && t.state != Ongoing
 }
 
 // handleOutdated handles a request of such a producer, other than InitProducerId.

@@ -36,8 +36,9 @@ func (t *transaction) Loaded(now time.Time, fx *effects) {
 	switch {
 	case t.state.prepared():
 		fx.Do(action{writeMarkers: new(t.logValue)}) // a copy of the state that is in the log
-	case t.unwritten: // so that the next load does not report the id again
-		t.transitionTo(now, t.logValue, nil, fx)
+	case t.unwritten: // so that the next load does not judge the id again
+		pending := t.transitionTo(now, t.logValue, nil, fx)
+		pending.to.updateMS = t.updateMS // an idle id stays idle, and expires at the same time
 	}
 }
 

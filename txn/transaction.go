@@ -46,9 +46,8 @@ type transaction struct {
 	previousProducerID int64
 	previousEpoch      int16
 
-	precedesGap bool // the producer id was handed out before a gap of the transaction log; see outdated.go
-	unwritten   bool // the load has found the state outdated, and the log does not say so yet
-	beganHere   bool // this coordinator has begun the open transaction, so startMS is a time of its own clock
+	unwritten bool // the load has judged the state because of a gap, and the log lacks the result; see outdated.go
+	beganHere bool // this coordinator has begun the open transaction, so startMS is a time of its own clock
 
 	pendingTransition *transition // nil if no transition is being written
 	waiting           []*request  // requests that wait until the id is not busy

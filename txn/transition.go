@@ -42,6 +42,9 @@ func (t *transaction) transitionTo(now time.Time, to logValue, r *request, fx *e
 	if to.state != Ongoing {
 		to.flags &^= mustAbort
 	}
+	if to.producerID != t.producerID {
+		to.flags &^= precedesGap
+	}
 	t.pendingTransition = &transition{
 		synced:             t.mustSync(&to),
 		id:                 t.id,
@@ -104,7 +107,6 @@ func (t *transaction) applyTransition(now time.Time, tr *transition, r *request,
 		t.state = Dead
 		return
 	}
-	t.precedesGap = t.precedesGap && tr.to.producerID == t.producerID
 	t.logValue = tr.to
 	t.inLog = true
 	t.previousProducerID = tr.previousProducerID
