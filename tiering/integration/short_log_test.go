@@ -157,3 +157,23 @@ func TestTieredSegmentsWithGaps(t *testing.T) {
 		c.readsFrom(0, values[10:])
 	})
 }
+
+// The log takes no record while it waits for its gap, so a transaction that begins meanwhile has lost nothing.
+func TestTieredGapSparesLaterTransactions(t *testing.T) {
+	runTiered(t, 3, func(c *tieredCase) {
+		producer := simulator.NewTxnClient(c.Cluster, "till", "")
+		c.check(producer.Init())
+		c.outrunFollower()
+		c.store.SetFault(buckettest.Denied)
+		c.Nodes[1].Start()
+		c.awaitLeader(2)
+		time.Sleep(time.Second)
+		c.check(producer.Add(simulator.MainPartition(0)))
+		log := c.leader.MainLog(0)
+		if !log.Tier.EndUnknown() {
+			c.T.Fatal("the transaction has begun too late for this test")
+		}
+		c.await("the gap is settled", func() bool { return !log.Tier.EndUnknown() && !log.Producers.HasUnsettledGap() })
+		c.check(producer.End(true))
+	})
+}

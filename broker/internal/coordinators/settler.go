@@ -65,7 +65,8 @@ func (s *settler) stop() { s.tasks.Stop() }
 // roleChanged causes a look at once if a partition begins to wait, or if a coordinator moves here.
 func (s *settler) roleChanged(e replica.RoleEvent) {
 	p, err := s.deps.Replicas.Partition(e.Partition)
-	waits := err == nil && p.WaitsForSettling()
+	// A tiered log gets its gap later, without another event. Until then it refuses all records.
+	waits := err == nil && (e.Role == replica.Leader && p.EndUnknown() || p.WaitsForSettling())
 	if waits {
 		s.closedSince(e.Partition, e.Epoch)
 	} else {
