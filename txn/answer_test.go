@@ -1,11 +1,17 @@
 package txn
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
 // Each record that dooms a transaction waits for an fsync. One after the other, those of many producers would outlast the inquiry.
@@ -47,4 +53,48 @@ func TestTransactionsAreDoomedTogether(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A leader aborts what the answer does not call running. After one gap, that concerns each long transaction for ever.
+func TestAnswerOnOpenTransactions(t *testing.T) {
+	for _, logHasGap := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			log := coordinatortest.New()
+			if logHasGap {
+				log.Put(1, record.Gap(10_000))
+			}
+			l := newLab(t, log, newBrokers())
+			defer l.stop()
+			l.leads(1, 5)
+			synctest.Wait()
+			p := <-l.init(fromNothing(idIn(1)))
+			if err := <-l.add(idIn(1), p.ProducerID, p.Epoch, "t-0"); err != nil {
+				t.Fatal(err)
+			}
+			tps := partitionsNamed("t-0", "t-1")
+			inquiry := &Inquiry{Open: []OpenTransaction{
+				{TP: tps[0], ProducerID: p.ProducerID, Epoch: p.Epoch},
+				{TP: tps[0], ProducerID: p.ProducerID, Epoch: p.Epoch + 1},
+				{TP: tps[1], ProducerID: p.ProducerID, Epoch: p.Epoch},
+				{TP: tps[0], ProducerID: p.ProducerID + 1},
+			}}
+			want := []Outcome{Running, Running, Running}
+			if logHasGap {
+				want = []Outcome{Running, Abort, Abort}
+			}
+			a := l.c.Answer(t.Context(), inquiry)
+			var got []Outcome
+			for _, v := range a.Verdicts {
+				got = append(got, v.Outcome)
+			}
+			if !slices.Equal(got, want) || a.HasGap != logHasGap || !slices.Equal(a.Covered, []int32{1}) {
+				t.Errorf("got %+v, want the outcomes %v", a, want)
+			}
+
+			log.Confirm = func(context.Context, int32) error { return kerr.NotLeaderForPartition }
+			if a := l.c.Answer(t.Context(), inquiry); len(a.Covered)+len(a.Verdicts) > 0 {
+				t.Errorf("a deposed coordinator has answered %+v", a)
+			}
+		})
+	}
 }
