@@ -46,6 +46,8 @@ func (p *Partition) compareLogs() Decision {
 // waitOrGiveUp decides whether the partition waits for absent replicas, which may have more records. There is no wait if the operator
 // allows unclean elections, and all absent replicas are offline or stopping.
 func (p *Partition) waitOrGiveUp(responded, absent []int32) Decision {
+	// An empty disk must not win against an equal log that vouches, because the wait would then have no limit.
+	responded = slices.Concat(lists.Filter(responded, p.vouches), responded)
 	remaining := p.WaitLimit - p.waited()
 	operatorSkipsWait := p.Unclean && !slices.ContainsFunc(absent, p.available)
 	if !operatorSkipsWait {
@@ -67,10 +69,14 @@ func (p *Partition) isIntact(id int32) bool {
 }
 
 // lacksOnlyTail reports whether the log of the replica best lacks no more than a reboot takes: the records that were not synced. That
-// needs a replica that once had all committed records, and has suffered nothing worse.
+// needs a replica that vouches.
 func (p *Partition) lacksOnlyTail(best int32) bool {
-	vouches := func(id int32) bool { return p.hasResponded(id) && p.hadAllCommitted(id) && !isDamaged(p.Logs[id]) }
-	return !isDamaged(p.Logs[best]) && slices.ContainsFunc(p.Replicas, vouches)
+	return !isDamaged(p.Logs[best]) && slices.ContainsFunc(p.Replicas, p.vouches)
+}
+
+// vouches reports whether a replica once had all committed records, and has suffered nothing worse than a reboot.
+func (p *Partition) vouches(id int32) bool {
+	return p.hasResponded(id) && p.hadAllCommitted(id) && !isDamaged(p.Logs[id])
 }
 
 // isDamaged reports whether a log has lost records that no reboot explains, as with an empty disk.

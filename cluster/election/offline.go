@@ -90,8 +90,9 @@ func (p *Partition) electOutsideISR() Decision {
 	if len(candidates) > 1 && p.Logs == nil {
 		return Decision{NeedsLogs: true} // the caller asks the replicas for their logs, and tries again
 	}
-	// An intact replica comes first, so that it wins among equal logs. It needs no gap.
-	leader := p.mostComplete(slices.Concat(lists.Filter(candidates, p.isIntact), lists.Filter(candidates, p.hasResponded)))
+	// An intact replica comes first, so that it wins among equal logs. It needs no gap. One that vouches is next: it need not guess its gap.
+	responded := lists.Filter(candidates, p.hasResponded)
+	leader := p.mostComplete(slices.Concat(lists.Filter(responded, p.isIntact), lists.Filter(responded, p.vouches), responded))
 	if leader == zkmeta.NoLeader { // no candidate has reported its log, so a member of the ISR is the best guess
 		leader = first(candidates, p.inISR)
 	}
