@@ -30,6 +30,8 @@ func (c *Committer) NotifyCovered(offset int64, epoch int32, notify func(error))
 	cancel, done = c.await(&c.uncovered, (*role).coveredEnd, offset, epoch, notify)
 	if done {
 		c.updateHighWatermark() // the syncer may come later than the producer's next request
+	} else {
+		c.shared.syncer.request(c) // the limit of an idle log may have been lowered after the append, which then has not asked
 	}
 	return cancel, done
 }

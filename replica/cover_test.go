@@ -1,6 +1,9 @@
 package replica
 
-import "testing"
+import (
+	"testing"
+	"testing/synctest"
+)
 
 // The limit is renewed in the background, so it can arrive between an append and its acknowledgement. On the only replica, a
 // producer with acks=1 must still find its record at once.
@@ -26,4 +29,23 @@ func TestRecordIsCommittedWhenItIsCovered(t *testing.T) {
 		}
 		log.Limit().Set(0, 0) // as for an idle log
 	}
+}
+
+// The limit of an idle log can be lowered between an append and the check of its cover.
+func TestProduceAfterTheLimitWasLowered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.start()
+		p := w.leads(t0, 5, self, 2)
+		mustAppend(t, p, produce, batch(t, 1, 1))
+		synctest.Wait()
+		result := mustAppend(t, p, produce, batch(t, 1, 1))
+		p.roleState.Load().log.Limit().Lower(0)
+		notified := make(chan error, 1)
+		_, done := p.Committer.NotifyCovered(result.LastOffset+1, result.LeaderEpoch, func(err error) { notified <- err })
+		synctest.Wait()
+		if done || len(notified) == 0 || <-notified != nil || !p.Committer.IsCovered(&result) {
+			t.Error("the produce must wait for a new limit, and then succeed")
+		}
+	})
 }

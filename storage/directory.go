@@ -83,6 +83,7 @@ func newDirectory(path string, fsys vfs.FS, reserve int64, failed chan<- *direct
 	d.limits = offsetLimits{
 		dir:     d,
 		request: make(chan struct{}, 1),
+		mu:      make(chanMutex, 1),
 		entries: map[*partitionLog]*limitEntry{},
 		stale:   map[protocol.TopicPartition]bool{},
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
@@ -37,7 +36,7 @@ type offsetLimits struct {
 	asked   partitionList // these logs have asked for a higher limit
 	request chan struct{} // wakes run
 
-	mu       sync.Mutex // held while the file is written; guards the fields below
+	mu       chanMutex // held while the file is written; guards the fields below
 	entries  map[*partitionLog]*limitEntry
 	stale    map[protocol.TopicPartition]bool // the file has an entry for these partitions, whose logs are gone
 	outdated bool                             // the file must be rewritten
@@ -45,6 +44,13 @@ type offsetLimits struct {
 	// file, because a crash may have left an incomplete line.
 	spareLines int
 }
+
+// chanMutex is a mutex made of a channel with capacity 1. The clock of testing/synctest stands still while a goroutine waits for a
+// sync.Mutex, so no simulation could have a slow write of the limits.
+type chanMutex chan struct{}
+
+func (m chanMutex) Lock()   { m <- struct{}{} }
+func (m chanMutex) Unlock() { <-m }
 
 // limitEntry is the state of a log that has a limit, or has asked for one.
 type limitEntry struct {
