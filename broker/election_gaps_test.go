@@ -1,10 +1,13 @@
 package broker_test
 
 import (
+	"log/slog"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/withdraw"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
@@ -93,8 +96,29 @@ func TestGapsOfElections(t *testing.T) {
 			c.stopInOrder(3)
 			c.startInOrder(2)
 			c.electUnclean()
-			c.wantNextOffset(guessedGap, 20*guessedGap)
+			c.wantNextOffset(21*guessedGap, 40*guessedGap)
 			c.destroyed[c.acknowledged[15]] = true
+		},
+		"the leader of the second has missed fewer epochs than that of the first": func(c *lostDisks) {
+			c.stopInOrder(3)
+			for range 3 {
+				c.stopInOrder(1)
+				c.startInOrder(1)
+				c.Within(electionTime, "it is in sync", func() bool { return len(c.partition(2).ISR) == 2 })
+				c.stopInOrder(2)
+				c.startInOrder(2)
+				c.Within(electionTime, "it is in sync", func() bool { return len(c.partition(1).ISR) == 2 })
+			}
+			c.wantNextOffset(10, 10)
+			c.stopInOrder(2, 1)
+			c.startInOrder(3)
+			c.electUnclean()
+			c.wantGuessedGap()
+			c.stopInOrder(3)
+			c.startInOrder(2)
+			c.electUnclean()
+			c.wantNextOffset(c.acknowledged[11].offset+1, 40*guessedGap)
+			c.destroyed[c.acknowledged[11]] = true
 		},
 		"the leader of an unclean election is killed before its gap": func(c *lostDisks) {
 			c.leaveOnlyReplicaBehind()
@@ -225,6 +249,35 @@ func TestDepartedReplicas(t *testing.T) {
 				c.Violation("a leader tells others that it has waited for %v", log.Waited)
 			}
 		},
+	})
+}
+
+// A departure promises that the broker gets no record of that epoch. An evicted leader learns its next role from ZooKeeper.
+func TestEvictedLeaderStopsFetching(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, brokers := failoverCluster(t, 3)
+		c := &lostDisks{damagedCluster: &damagedCluster{Cluster: s}, client: s.NewWire()}
+		defer s.Report()
+		defer s.Close()
+		defer c.client.Close()
+		victim := brokers[1]
+		led := victim.ID - 1
+		repair := s.Cut(between(victim, threeBrokers...)...)
+		s.Within(2*time.Second, "the broker is out", func() bool {
+			return s.EverywhereExcept(victim, func(p *cluster.Partition) bool { return len(p.ISR) == 2 })
+		})
+		parts := victim.Broker().Parts()
+		logger := slog.New(slog.DiscardHandler)
+		host := withdraw.Broker{ID: victim.ID, Topics: parts.ZK.Topics, View: parts.View, Replicas: parts.Replicas, Logger: logger}
+		c.wantNil(host.CheckRoles(t.Context()))
+		defer s.Cut(between(victim, simulator.ZooKeeperHost)...)() // so it cannot register again
+		repair()
+		c.wantNil(c.write(c.client, c.leaderOf(led).ID, led))
+		time.Sleep(simulator.SessionTimeout)
+		if end := victim.MainLog(led).EndOffset(); end != 0 {
+			t.Errorf("the evicted broker has copied %d records", end)
+		}
 	})
 }
 

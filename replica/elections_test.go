@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
 // The broker asks for its roles again when the controller would not elect it once more.
@@ -49,5 +50,20 @@ func TestDeclinedElectionIsSettled(t *testing.T) {
 	w.replicas.table.remove(t0)
 	if mustAskForRoles() || len(e.offlineEpochs) > 0 {
 		t.Error("the election of a deleted partition is still pending")
+	}
+}
+
+// A leader that was cut off has not heard that others have led since. Its log lacks their records.
+func TestUncleanElectionOfAFormerLeader(t *testing.T) {
+	w := newWorld(t)
+	e := newElections(Config{}, w.replicas.shared, w.replicas.table, &w.replicas.events)
+	p := w.leads(t0, 5)
+	mustAppend(t, p, produce, batch(t, 1, 3))
+	current := p.roleState.Load()
+	for epoch, wantEnd := range map[int32]int64{6: 0, 7: 3 + 2*record.GuessedGapOffsets} {
+		c := RoleChange{Partition: t0, Leader: self, LeaderEpoch: epoch, Replicas: []int32{self, 2}, ISR: []int32{self}, Recovering: true}
+		if gap := e.gapWithoutAsking(current.log, &c, current); gap.To != wantEnd {
+			t.Errorf("epoch %d: the gap ends at %d, want %d", epoch, gap.To, wantEnd)
+		}
 	}
 }

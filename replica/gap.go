@@ -59,7 +59,9 @@ func (e *elections) gapWithoutAsking(log *commitlog.Log, c *RoleChange, current 
 	}
 	self := e.shared.broker
 	facts := election.Partition{
-		State:    zkmeta.PartitionState{LeaderEpoch: c.LeaderEpoch, ISR: c.ISR, Recovering: c.Recovering, Recovery: c.Recovery},
+		State: zkmeta.PartitionState{
+			LeaderEpoch: c.LeaderEpoch, ISR: c.ISR, Recovering: c.Recovering, Recovery: c.Recovery, EarlierUnclean: c.EarlierUnclean,
+		},
 		Replicas: c.Replicas,
 		Logs:     map[int32]logend.Log{self: e.shared.doubts.describe(log)},
 	}

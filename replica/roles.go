@@ -32,8 +32,9 @@ type RoleChange struct {
 	// Records that this leader lacks are lost.
 	Recovering bool
 	// Only a controller of Gracchus sends these fields of the partition's state.
-	Recovery   *zkmeta.Recovery
-	Departures []zkmeta.Departure
+	Recovery       *zkmeta.Recovery
+	EarlierUnclean int32
+	Departures     []zkmeta.Departure
 }
 
 // Roles makes the changes that the controller and failed disks ask for: it gives partitions their roles,

@@ -27,3 +27,14 @@ func TestMalformedDeparturesCountAsNone(t *testing.T) {
 		}
 	}
 }
+
+func TestStateAfterUncleanElections(t *testing.T) {
+	want := PartitionState{Leader: 1, ISR: []int32{1}, Recovering: true, AfterUnclean: true, EarlierUnclean: 2, Recovery: &Recovery{Limit: 9}}
+	data, err := want.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := DecodePartitionState(protocol.TopicPartition{Topic: "t"}, data); err != nil || !got.Equal(want) {
+		t.Errorf("%s gives %+v, %v", data, got, err)
+	}
+}

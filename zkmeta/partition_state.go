@@ -29,6 +29,8 @@ type PartitionState struct {
 	// AfterUnclean is set from an unclean election until all replicas are in sync. Until then, replicas outside the ISR may
 	// have committed records that the leader lacks.
 	AfterUnclean bool
+	// EarlierUnclean counts the unclean elections before the last one, since all replicas were in sync.
+	EarlierUnclean int32
 	// ELR lists the eligible leader replicas (KIP-966): they are outside of the ISR, but have all committed records.
 	ELR []int32
 	// Departures lists replicas whose brokers have left.
@@ -89,6 +91,7 @@ func (s PartitionState) Encode() ([]byte, error) {
 		Recovery        int       `json:"leader_recovery_state,omitempty"`
 		ELR             []int32   `json:"gracchus_elr,omitempty"`
 		AfterUnclean    bool      `json:"gracchus_after_unclean,omitempty"`
+		EarlierUnclean  int32     `json:"gracchus_earlier_unclean,omitempty"`
 		Departures      []int64   `json:"gracchus_departures,omitempty"`
 		Bounds          *Recovery `json:"gracchus_recovery,omitempty"`
 	}{
@@ -100,6 +103,7 @@ func (s PartitionState) Encode() ([]byte, error) {
 		Recovery:        recovery,
 		ELR:             s.ELR,
 		AfterUnclean:    s.AfterUnclean,
+		EarlierUnclean:  s.EarlierUnclean,
 		Departures:      flattenDepartures(s.Departures),
 		Bounds:          s.Recovery,
 	})
@@ -126,6 +130,7 @@ func readPartitionState(r reader) (s PartitionState) {
 	s.Recovering = recovery == 1
 	s.ELR = r.optionalIDs("gracchus_elr")
 	s.AfterUnclean = fieldOr(r, "gracchus_after_unclean", false)
+	s.EarlierUnclean = fieldOr[int32](r, "gracchus_earlier_unclean", 0)
 	s.Departures = decodeDepartures(r.object["gracchus_departures"])
 	s.Recovery = fieldOr[*Recovery](r, "gracchus_recovery", nil)
 	return s
@@ -194,6 +199,7 @@ func (s PartitionState) Equal(o PartitionState) bool {
 		s.ControllerEpoch == o.ControllerEpoch &&
 		s.Recovering == o.Recovering &&
 		s.AfterUnclean == o.AfterUnclean &&
+		s.EarlierUnclean == o.EarlierUnclean &&
 		slices.Equal(s.ELR, o.ELR) &&
 		slices.Equal(s.Departures, o.Departures) &&
 		sameRecovery

@@ -62,7 +62,7 @@ func roleChanges(version int16, req *kmsg.LeaderAndISRRequest) []replica.RoleCha
 	}
 	changes := make([]replica.RoleChange, 0, n)
 	add := func(topic string, id protocol.TopicID, p *kmsg.LeaderAndISRRequestTopicPartition) {
-		departures, recovery := logend.ReadRoleTags(&p.UnknownTags)
+		tagged := logend.ReadRoleTags(&p.UnknownTags)
 		changes = append(changes, replica.RoleChange{
 			Partition:       protocol.TopicPartition{Topic: topic, Partition: p.Partition},
 			TopicID:         id,
@@ -76,8 +76,9 @@ func roleChanges(version int16, req *kmsg.LeaderAndISRRequest) []replica.RoleCha
 			Adding:          p.AddingReplicas,
 			IsNew:           version >= 1 && p.IsNew,
 			Recovering:      version >= 6 && p.LeaderRecoveryState == recoveringLeader,
-			Recovery:        recovery,
-			Departures:      departures,
+			Recovery:        tagged.Recovery,
+			EarlierUnclean:  tagged.EarlierUnclean,
+			Departures:      tagged.Departures,
 		})
 	}
 	for i := range req.PartitionStates { // before version 2

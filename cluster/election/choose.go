@@ -88,6 +88,9 @@ func Choose(p Partition, e Event) Decision {
 		d.State.ELR = p.nextELR(e, d.State)
 		// AfterUnclean records that there was an unclean election. It is cleared once all replicas are in the ISR again.
 		d.State.AfterUnclean = d.State.AfterUnclean && len(d.State.ISR) < len(p.replicasAfter(e))
+		if !d.State.AfterUnclean {
+			d.State.EarlierUnclean = 0
+		}
 		d.State.Departures = p.nextDepartures(e, d.State)
 		if !d.State.Recovering {
 			d.State.Recovery = nil

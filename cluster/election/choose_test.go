@@ -28,6 +28,7 @@ import (
 //	departed=(BROKER,EPOCH,…)      the departures; the result shows them if this argument is there, even if it is empty
 //	kafka=(…)                      these brokers may fetch while they stop
 //	recovery=LIMIT                 the Recovery of the state
+//	earlier-unclean=N              that field of the state
 //	leaves=(…) proposal=(…)        the fields of the event
 //
 // The command "gap" is FindGap for the leader. With the argument "gap", the result of an unclean election shows the gap of its leader.
@@ -82,6 +83,7 @@ func partitionOf(t *testing.T, d *datadriven.TestData) Partition {
 	p.State.AfterUnclean = d.HasArg("after-unclean")
 	d.MaybeScanArgs(t, "leader", &p.State.Leader)
 	d.MaybeScanArgs(t, "epoch", &p.State.LeaderEpoch)
+	d.MaybeScanArgs(t, "earlier-unclean", &p.State.EarlierUnclean)
 	d.MaybeScanArgs(t, "min", &p.MinInSync)
 	for pair := range slices.Chunk(ids(t, d, "departed"), 2) {
 		p.State.Departures = append(p.State.Departures, zkmeta.Departure{Broker: pair[0], LeaderEpoch: pair[1]})
@@ -186,6 +188,9 @@ func describe(d Decision) string {
 	}
 	if d.State.AfterUnclean {
 		out += " after-unclean"
+	}
+	if d.State.EarlierUnclean > 0 {
+		out += fmt.Sprint(" earlier-unclean=", d.State.EarlierUnclean)
 	}
 	if d.Confirmed {
 		out += ", confirmed"

@@ -1,8 +1,10 @@
 package election
 
 import (
+	"maps"
 	"slices"
 
+	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
@@ -17,6 +19,11 @@ const (
 	offsetsPerMissedEpoch = record.GuessedGapOffsets
 	// maxMissedEpochs bounds that guess. Mirrors and restores raise an epoch by far more than elections do.
 	maxMissedEpochs = 20
+	// maxEarlierUnclean bounds how many earlier unclean elections the guess allows for. Each one doubles it.
+	maxEarlierUnclean = 3
+	// maxLostOffsets is how far beyond the leader's log a limit or a high watermark can be. A higher one is damaged, and counts as
+	// unknown. The other half of a gap leaves room for a guess.
+	maxLostOffsets = record.MaxGapOffsets / 2
 )
 
 // Gap is the range of offsets that a leader must skip. Its zero value means that there is none.
@@ -38,16 +45,42 @@ func FindGap(p Partition, leader int32) Gap {
 		p = p.withRecovery(leader)
 	}
 	end := p.Logs[leader].End
+	p.Logs = withoutDamagedNumbers(p.Logs, end.Offset)
 	committed := max(end.Offset, p.highestCommitted())
 	limit, isKnown := p.offsetLimit(committed > end.Offset, committed)
 	if !isKnown {
-		missedEpochs := min(max(p.State.LeaderEpoch-end.Epoch, 1), maxMissedEpochs)
-		limit = committed + int64(missedEpochs)*offsetsPerMissedEpoch
+		limit = committed + p.guessLostOffsets(end.Epoch)
 	}
 	if limit <= end.Offset {
 		return Gap{}
 	}
 	return Gap{From: end.Offset, To: limit, Committed: committed, Cause: p.causeOfLoss(), IsGuess: !isKnown}
+}
+
+// withoutDamagedNumbers returns a copy of logs that has no offset too far beyond end.
+func withoutDamagedNumbers(logs map[int32]logend.Log, end int64) map[int32]logend.Log {
+	isTooFar := func(offset int64) bool { return offset > end && offset-end > maxLostOffsets }
+	logs = maps.Clone(logs)
+	for id, log := range logs {
+		if isTooFar(log.Committed) {
+			log.Committed = 0
+			log.Limit = replicastatus.NoLimit
+		}
+		if isTooFar(log.Limit) {
+			log.Limit = replicastatus.NoLimit
+		}
+		logs[id] = log
+	}
+	return logs
+}
+
+// guessLostOffsets returns the size of a gap that no limit bounds. lastEpoch is that of the leader's last record.
+func (p *Partition) guessLostOffsets(lastEpoch int32) int64 {
+	missedEpochs := min(max(p.State.LeaderEpoch-lastEpoch, 1), maxMissedEpochs)
+	// The leaders of earlier unclean elections may have missed more epochs than this one. So add the sum of their greatest guesses.
+	earlier := min(max(p.State.EarlierUnclean, 0), maxEarlierUnclean)
+	ofEarlierLeaders := int64(1<<earlier-1) * maxMissedEpochs
+	return (int64(missedEpochs) + ofEarlierLeaders) * offsetsPerMissedEpoch
 }
 
 // highestCommitted returns the highest high watermark that a replica knows.

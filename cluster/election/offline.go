@@ -103,5 +103,8 @@ func (p *Partition) electOutsideISR() Decision {
 	d.State.Recovering = true
 	d.State.Recovery = p.recoveryOf(leader)
 	d.State.AfterUnclean = true
+	if p.State.AfterUnclean {
+		d.State.EarlierUnclean++
+	}
 	return d
 }

@@ -10,8 +10,9 @@ import (
 // These tagged fields of a partition in a LeaderAndIsr request have what an elected replica needs to judge the logs. Kafka and earlier
 // releases ignore them. A later release may append to them.
 const (
-	departuresTag = 10_000
-	recoveryTag   = 10_001
+	departuresTag     = 10_000
+	recoveryTag       = 10_001
+	earlierUncleanTag = 10_002
 )
 
 // RoleTags returns the tagged fields for a partition's state.
@@ -29,20 +30,26 @@ func RoleTags(s zkmeta.PartitionState) (tags kmsg.Tags) {
 		field = wire.AppendInt64(field, r.Committed)
 		tags.Set(recoveryTag, wire.AppendBool(field, r.AfterRestore))
 	}
+	if s.Recovering && s.EarlierUnclean > 0 {
+		tags.Set(earlierUncleanTag, wire.AppendInt32(nil, s.EarlierUnclean))
+	}
 	return tags
 }
 
-// ReadRoleTags reads the fields of RoleTags. A malformed field counts as missing.
-func ReadRoleTags(tags *kmsg.Tags) (departures []zkmeta.Departure, recovery *zkmeta.Recovery) {
+// ReadRoleTags returns a state that has only the fields of RoleTags. A malformed field counts as missing.
+func ReadRoleTags(tags *kmsg.Tags) (s zkmeta.PartitionState) {
 	tags.Each(func(tag uint32, field []byte) {
 		switch tag {
 		case departuresTag:
-			departures = readDepartures(field)
+			s.Departures = readDepartures(field)
 		case recoveryTag:
-			recovery = readRecovery(field)
+			s.Recovery = readRecovery(field)
+		case earlierUncleanTag:
+			r := wire.NewReader(field, true) // true: the compact encoding
+			s.EarlierUnclean = r.Int32()
 		}
 	})
-	return departures, recovery
+	return s
 }
 
 func readDepartures(field []byte) (all []zkmeta.Departure) {
