@@ -50,6 +50,8 @@ func headlines() []headline {
 		{"the same during a rolling restart: p99.9, ms", mixFigure(rollingCell, p999), kafka},
 		{"1,000 producers, a broker with one core: requests a second, more is better", figure{"one-core", oneCoreCell, batchesASecond}, kafka},
 		{"1,000 producers, 5,000 requests a second: CPU µs per batch", figure{"many-clients", manyProducers, cpuPerBatch}, kafka},
+		{"100 producers on 100 partitions: batches a second, more is better", figure{"synced", unsynced, batchesASecond}, kafka},
+		{"the same with `flush.messages=1`", figure{"synced", syncedMany, batchesASecond}, kafka},
 		{"produce, batches of 16 KiB: CPU s/GB", figure{"produce", producing(smallBatch, "none"), cpuPerGB}, kafka},
 		{"produce, batches of 1 MiB with lz4: CPU s/GB", figure{"produce", producing(1<<20, "lz4"), cpuPerGB}, kafka},
 		{"the same with `record.validation=full`", figure{"produce", withSetting(producing(1<<20, "lz4"), fullValidation), cpuPerGB}, kafka},

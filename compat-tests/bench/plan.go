@@ -199,8 +199,8 @@ func scenarios() []scenario {
 			quick: 2 * time.Minute, full: 3 * time.Minute, run: oneCoreScenario,
 		},
 		{
-			name: "synced", about: "flush.messages=1: batches a second of 100 producers, on one partition and on 100",
-			quick: 80 * time.Second, full: 6 * time.Minute, run: syncedScenario,
+			name: "synced", about: "flush.messages=1: batches a second of 100 producers, on one partition and on 100, and without it",
+			quick: 2 * time.Minute, full: 9 * time.Minute, run: syncedScenario,
 		},
 		{
 			name: "background", about: "p99 of a produce while a backlog is read from the disk, a topic is compacted, or a broker catches up",
