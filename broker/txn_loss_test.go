@@ -160,6 +160,18 @@ func (x *lossyTxns) expectReports(topics ...string) {
 	}
 }
 
+// expectAbortReport checks that a report leads to the records that a leader has aborted.
+func (x *lossyTxns) expectAbortReport(tp protocol.TopicPartition, first int64) {
+	x.t.Helper()
+	losses, err := x.Nodes[0].Broker().Parts().Losses.List(x.t.Context())
+	x.must(err)
+	if !slices.ContainsFunc(losses, func(l replicastatus.Loss) bool {
+		return l.Topic == tp.Topic && l.Partition == tp.Partition && l.From == first && strings.Contains(l.Detail, "still in the log, but aborted")
+	}) {
+		x.t.Errorf("no report has the aborted records of %v from offset %d on: %+v", tp, first, losses)
+	}
+}
+
 // abortable returns the error with which a producer is told to abort.
 func (x *lossyTxns) abortable() error {
 	if x.client.Version2 {
@@ -210,6 +222,8 @@ func TestLostAbortMarker(t *testing.T) {
 // Only version 2 proves to which transaction the records belong: the transaction log has a gap, too.
 func TestLostCommitMarker(t *testing.T) {
 	withLossyTxns(t, mixedTopics, func(x *lossyTxns) {
+		first, _, err := x.client.Ends(ordinaryPartition)
+		x.must(err)
 		x.must(x.client.Fill("committed", 2))
 		x.sync()
 		x.must(x.client.End(true))
@@ -221,6 +235,7 @@ func TestLostCommitMarker(t *testing.T) {
 			x.expect(ordinaryPartition, "first", "committed")
 		} else {
 			x.expect(ordinaryPartition, "first")
+			x.expectAbortReport(ordinaryPartition, first)
 		}
 		x.expectReports("t")
 	})

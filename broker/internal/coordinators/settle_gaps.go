@@ -96,10 +96,17 @@ func (s *settler) applyFindings(ctx context.Context, partitions []*replica.Trans
 // lossesOf returns one report for each producer whose transactions may have lost a part in a partition.
 func (s *settler) lossesOf(t *replica.Transactions, endings []ending, suspects []txn.Suspect) (losses []replicastatus.Loss) {
 	reported := map[int64]bool{}
-	report := func(id string, producerID int64, detail string) {
+	report := func(id string, producerID, from int64, detail string) {
 		if !reported[producerID] {
 			reported[producerID] = true
-			losses = append(losses, s.loss(t, id, producerID, t.Gap.From, t.Gap.To, detail))
+			losses = append(losses, s.loss(t, id, producerID, from, t.Gap.To, detail))
+		}
+	}
+	// An abort comes first, because only its report leads to records before the gap.
+	for _, e := range endings {
+		if !e.verdict.Whole && e.verdict.Outcome != txn.Commit {
+			report(e.verdict.ID, e.producer.ID, e.producer.TxnFirstOffset,
+				"Records of a transaction are still in the log, but aborted. It may be committed in other partitions, and so may later ones.")
 		}
 	}
 	producers := map[int64]producerstate.Producer{}
@@ -108,21 +115,17 @@ func (s *settler) lossesOf(t *replica.Transactions, endings []ending, suspects [
 	}
 	for _, suspect := range suspects {
 		if !suspect.Doomed && s.lacksMarker(producers, suspect) {
-			report(suspect.ID, suspect.ProducerID, "Committed transactions may lack records in this partition.")
+			report(suspect.ID, suspect.ProducerID, t.Gap.From, "Committed transactions may lack records in this partition.")
 		}
 	}
 	for _, e := range endings {
-		switch {
-		case e.verdict.Whole:
-		case e.verdict.Outcome == txn.Commit:
-			report(e.verdict.ID, e.producer.ID, "A committed transaction may lack its last records in this partition.")
-		default:
-			report(e.verdict.ID, e.producer.ID, "A transaction was aborted in this partition, and may be committed in others.")
+		if !e.verdict.Whole && e.verdict.Outcome == txn.Commit {
+			report(e.verdict.ID, e.producer.ID, t.Gap.From, "A committed transaction may lack its last records in this partition.")
 		}
 	}
 	for _, suspect := range suspects {
 		if suspect.Doomed {
-			report(suspect.ID, suspect.ProducerID, "The open transaction may have lost records, so it cannot commit.")
+			report(suspect.ID, suspect.ProducerID, t.Gap.From, "The open transaction may have lost records, so it cannot commit.")
 		}
 	}
 	return losses
