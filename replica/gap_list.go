@@ -11,9 +11,15 @@ import (
 
 // gapList has the gaps that a log had in a leader epoch. A log gets a new gap only with a new epoch.
 type gapList struct {
+	version gapsVersion
+	gaps    record.Gaps
+}
+
+// gapsVersion changes whenever the gaps of a log may have changed.
+type gapsVersion struct {
 	leaderEpoch int32
 	logEpoch    int32 // the log's latest epoch, which a mirror changes too
-	gaps        record.Gaps
+	isUnsettled bool  // the sync point that settles a gap makes it one offset longer
 }
 
 // Gaps returns the gaps of a partition that this broker leads. The caller must not change them. Errors are
@@ -32,13 +38,14 @@ func (r *Replicas) Gaps(tp protocol.TopicPartition) (record.Gaps, error) {
 		return nil, fmt.Errorf("the end of %v is not known yet: %w", tp, kerr.LeaderNotAvailable)
 	}
 	logEpoch, _ := log.Metadata.LatestEpoch()
-	if known := p.gapList.Load(); known != nil && known.leaderEpoch == leaderEpoch && known.logEpoch == logEpoch {
+	version := gapsVersion{leaderEpoch: leaderEpoch, logEpoch: logEpoch, isUnsettled: log.Producers.HasUnsettledGap()}
+	if known := p.gapList.Load(); known != nil && known.version == version {
 		return known.gaps, nil
 	}
 	gaps, err := log.Gaps(0)
 	if err != nil {
 		return nil, err
 	}
-	p.gapList.Store(&gapList{leaderEpoch: leaderEpoch, logEpoch: logEpoch, gaps: gaps})
+	p.gapList.Store(&gapList{version: version, gaps: gaps})
 	return gaps, nil
 }

@@ -132,6 +132,30 @@ func TestQueueRunsExactlyTheNewJobsAfterAPowerFailure(t *testing.T) {
 	}
 }
 
+// The first transactional producer makes the leader settle the gap, which appends a sync point.
+func TestFinishedQueueHasNoLagAfterASettledGap(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, 1, nil)
+		c.configure("gracchus.order=none")
+		c.produce(0, 10, 0)
+		var r runs
+		stop := c.work(1, r.accept)
+		c.wantRuns(&r, 0, 9)
+		stop()
+		c.sync("jobs", protocol.ShareGroupStateTopic)
+		c.losePower()
+		endOfGap := c.end("jobs")
+		c.awaitLag(0)
+
+		c.must(simulator.NewTxnClient(c.Cluster, "till", "readers").Init())
+		poll.Every(100*time.Millisecond).Until(c, "the sync point", func() bool { return c.end("jobs") == endOfGap+1 })
+		if lag := c.lag(); lag != 0 {
+			t.Errorf("the lag is %d, want 0", lag)
+		}
+	})
+}
+
 // The queue begins at the latest offset, and the power fails before anything else would sync its state.
 func TestQueueKeepsItsBeginningInAPowerFailure(t *testing.T) {
 	t.Parallel()

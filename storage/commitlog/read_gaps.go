@@ -8,9 +8,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// Gaps returns the gaps of AppendGap that end after the offset from. It misses those that compaction has dropped, or that are only
-// in tiered storage. A gap begins a leader epoch, so Gaps reads about one header for each epoch from that offset on. Errors are those
-// of Reader.Read.
+// Gaps returns the gaps of AppendGap that end after the offset from. A gap includes a record.SyncPoint that follows it directly.
+// Gaps misses those that compaction has dropped, or that are only in tiered storage. A gap begins a leader epoch, so Gaps reads about
+// one header for each epoch from that offset on. Errors are those of Reader.Read.
 func (l *Log) Gaps(from int64) (gaps record.Gaps, err error) {
 	epochs, end := l.Metadata.epochsAndEnd()
 	from = max(from, l.StartOffset())
@@ -22,30 +22,31 @@ func (l *Log) Gaps(from int64) (gaps record.Gaps, err error) {
 	}
 	for _, offset := range candidates {
 		for offset = gaps.Skip(offset); offset < end; offset = gaps.Skip(offset) { // a large gap has several batches
-			g, isGap, err := l.gapBatchAt(offset, end)
+			header, err := l.batchHeaderOf(offset, end)
 			if err != nil {
 				return nil, err
 			}
-			if !isGap || g.From > offset { // compaction has removed the offsets in between
+			followsGap := gaps.Count(offset-1, offset) > 0
+			if header == nil || !header.IsGap() && !(followsGap && header.IsSyncPoint()) {
 				break
 			}
-			gaps = gaps.Append(g)
+			gaps = gaps.Append(record.OffsetGap{From: header.BaseOffset(), To: header.LastOffset() + 1})
 		}
 	}
 	return gaps, nil
 }
 
-// gapBatchAt returns the offsets of the first batch that ends at offset or later, if that batch is a gap.
-func (l *Log) gapBatchAt(offset, end int64) (g record.OffsetGap, isGap bool, err error) {
+// batchHeaderOf returns the header of the batch that has an offset. It is nil if the local log has no such batch of format 2.
+func (l *Log) batchHeaderOf(offset, end int64) (record.Batch, error) {
 	header, err := l.Reader.HeaderAt(offset, end)
 	if errors.Is(err, ErrRemote) || errors.Is(err, kerr.OffsetOutOfRange) {
-		return g, false, nil
+		return nil, nil
 	}
 	if err != nil {
-		return g, false, err
+		return nil, err
 	}
-	if len(header) < record.HeaderSize || header.Magic() < 2 || !header.IsGap() || header.LastOffset() < offset {
-		return g, false, nil
+	if len(header) < record.HeaderSize || header.Magic() < 2 || header.BaseOffset() > offset || header.LastOffset() < offset {
+		return nil, nil
 	}
-	return record.OffsetGap{From: header.BaseOffset(), To: header.LastOffset() + 1}, true, nil
+	return header, nil
 }
