@@ -44,7 +44,7 @@ func TestProduceAfterTheLimitWasLowered(t *testing.T) {
 		notified := make(chan error, 1)
 		_, done := p.Committer.NotifyCovered(result.LastOffset+1, result.LeaderEpoch, func(err error) { notified <- err })
 		synctest.Wait()
-		if done || len(notified) == 0 || <-notified != nil || !p.Committer.IsCovered(&result) {
+		if done || len(notified) == 0 || <-notified != nil || p.roleState.Load().coveredEnd() <= result.LastOffset {
 			t.Error("the produce must wait for a new limit, and then succeed")
 		}
 	})
