@@ -75,8 +75,8 @@ func TestQueuesKeepALongerLockOfTheBrokers(t *testing.T) {
 func TestApplyWarnsOfQueuesAndRelayTopicsAsTheCommandsDo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		useBroker(t, quickGroups...)
-		succeedLine(t, "", "topic create safe --config flush.messages=1")
-		succeedLine(t, "", "topic create dlq.weak")
+		succeedLine(t, "", "topic create safe --config unclean.leader.election.enable=false")
+		succeedLine(t, "", "topic create dlq.weak --config unclean.leader.election.enable=true")
 		succeedLine(t, "", "group create-queue a --topic jobs --dead-letters")
 		const letters = "errors.deadletterqueue.topic.name"
 		for _, test := range []struct{ file, command, warning string }{

@@ -38,9 +38,9 @@ func TestRestoreFromBucketAfterALostLog(t *testing.T) {
 
 	// The partition begins again, and the bucket gets a second history.
 	b.must(os.Remove(filepath.Join(b.logs, "t-0", "gracchus-end-unknown")))
-	b.must(os.Rename(b.file+".object", object))
 	b.start()
 	bucket.produce("t", "new", 0)
+	b.must(os.Rename(b.file+".object", object)) // not earlier, or the leader would continue after it
 	poll.Until(t, "the second upload", func() bool { return len(bucket.files("t-*/0/*.rsm-manifest")) == 2 })
 	b.stop()
 	b = bucket.newBroker(nil)
