@@ -121,7 +121,7 @@ func (d *description) text(t types.Type) string {
 func (d *description) visit(t types.Type) {
 	switch t := types.Unalias(t).(type) {
 	case *types.Named:
-		if o := t.Obj(); o.Pkg() != nil && strings.HasPrefix(o.Pkg().Path(), module) && o.Pkg().Path() != opaque {
+		if o := t.Obj(); o.Pkg() != nil && strings.HasPrefix(o.Pkg().Path(), module) && !slices.Contains(opaque, o.Pkg().Path()) {
 			d.object(o)
 		}
 	case *types.Pointer:

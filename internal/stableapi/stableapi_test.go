@@ -21,9 +21,9 @@ const (
 // promised are the packages that other programs may import.
 var promised = []string{module + "broker", module + "brokertest", module + "config"}
 
-// opaque is a package whose types the API names without promising their fields. Programs may only compare
-// config.Broker.Remote with nil.
-const opaque = module + "config/remoteconfig"
+// opaque lists the packages whose types the API names without promising their fields. Programs may only compare
+// config.Broker.Remote and config.Topic.MirrorLost with nil.
+var opaque = []string{module + "config/remoteconfig", module + "config/mirrorconfig"}
 
 // broken lists the promises that cannot be kept, because a later promise contradicts them.
 var broken = []string{
