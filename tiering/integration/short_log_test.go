@@ -175,5 +175,5 @@ func TestTieredGapSparesLaterTransactions(t *testing.T) {
 		}
 		c.await("the gap is settled", func() bool { return !log.Tier.EndUnknown() && !log.Producers.HasUnsettledGap() })
 		c.check(producer.End(true))
-	})
+	}, "auto.leader.rebalance.enable=false") // a new coordinator would not trust the start time by another broker's clock
 }
