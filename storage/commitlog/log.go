@@ -38,6 +38,7 @@ type Log struct {
 	Tier      Tier      // hands segments to tiered storage
 	Retention Retention // removes the beginning of the log
 	Compactor Compactor // replaces segments with compacted ones
+	limit     Limit
 	appender  appender
 
 	core
@@ -86,13 +87,14 @@ func newLog(o Options) *Log {
 		snapshots:          snapshots{core: c},
 	}
 	l.Flusher = Flusher{core: c, metadata: metadata, producers: producers}
+	l.limit = Limit{core: c, flusher: flusher, store: o.Limits}
 	l.appender = appender{
 		core:      c,
 		tail:      &l.Reader.tail,
 		metadata:  metadata,
 		producers: producers,
 		flusher:   flusher,
-		limit:     &Limit{core: c, flusher: flusher, store: o.Limits},
+		limit:     &l.limit,
 		space:     cmp.Or[Space](o.Space, unknownSpace{}),
 	}
 	l.Tier = Tier{core: c, metadata: metadata, producers: producers, flusher: flusher, appender: &l.appender}
@@ -118,9 +120,8 @@ func newLog(o Options) *Log {
 // Partition returns the partition whose records the log has.
 func (l *Log) Partition() protocol.TopicPartition { return l.status.partition }
 
-// Limit returns the part that knows which offsets may be acknowledged. It lies outside of the Log, which would otherwise need the
-// allocator's next size class.
-func (l *Log) Limit() *Limit { return l.appender.limit }
+// Limit returns the part that knows which offsets may be acknowledged.
+func (l *Log) Limit() *Limit { return &l.limit }
 
 // Disk returns the state of the log directory that contains the log.
 func (l *Log) Disk() Disk { return l.disk }
