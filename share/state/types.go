@@ -127,12 +127,28 @@ type Summary struct {
 	CompleteCount int32 // the number of final records from StartOffset on; −1 if StartOffset is NoOffset
 }
 
-// Lag returns the number of unfinished records in a log that has this end and these gaps. It can be too high while the group has
-// finished records before a gap, and has not passed the gap yet.
+// Lag returns the number of unfinished records in a log that has this end and these gaps. It can be too high if CompleteCount may
+// include some gaps, but not all.
 func (s Summary) Lag(end int64, gaps record.Gaps) int64 {
-	// CompleteCount includes the gaps that the group has passed, as far as 32 bits allow. So the two must not be added.
-	done := max(int64(s.CompleteCount), gaps.Count(s.StartOffset, end))
+	complete := int64(max(s.CompleteCount, 0))
+	inGaps := gaps.Count(s.StartOffset, end)
+	done := complete + inGaps
+	if s.mayCountGap(gaps) {
+		done = max(complete, inGaps)
+	}
 	return max(end-s.StartOffset-done, 0)
+}
+
+// mayCountGap reports whether CompleteCount is large enough to include a gap. A group passes each batch of a gap at once, and then
+// counts its offsets as complete, as far as 32 bits allow.
+func (s Summary) mayCountGap(gaps record.Gaps) bool {
+	for _, g := range gaps {
+		if g.To > s.StartOffset {
+			firstBatch := min(g.To-g.From-1, record.GuessedGapOffsets) // at least; the last offset may be a sync point
+			return g.From < s.StartOffset || int64(s.CompleteCount) >= firstBatch
+		}
+	}
+	return false
 }
 
 // ErrNotInitialized means that a share-partition has no state. Its group has never been assigned the
