@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -109,7 +110,7 @@ func testMembersRejoin(t *testing.T, kind, lost string) {
 	join := func() *kgo.Client {
 		options := []kgo.Opt{kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(), kgo.MetadataMinAge(50 * time.Millisecond)}
 		if kind == "consumer" {
-			options = append(options, kgo.WithContext(context.WithValue(context.Background(), "opt_in_kafka_next_gen_balancer_beta", true)))
+			options = append(options, kgo.ServerSideBalancer())
 		}
 		if lost == "restart" {
 			options = append(options, kgo.InstanceID("static"))
@@ -147,7 +148,9 @@ func testMembersRejoin(t *testing.T, kind, lost string) {
 			return
 		}
 		err := fetches.Err()
-		if !errors.Is(err, kerr.UnknownMemberID) && !errors.Is(err, kerr.IllegalGeneration) && !errors.Is(err, kerr.FencedMemberEpoch) {
+		// The client reports these errors, and joins again. The last one is that of a heartbeat at the time of the failure.
+		passing := []error{kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.FencedMemberEpoch, syscall.ECONNRESET}
+		if !slices.ContainsFunc(passing, func(e error) bool { return errors.Is(err, e) }) {
 			s.must(err)
 		}
 	}
