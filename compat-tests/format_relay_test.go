@@ -37,12 +37,14 @@ gracchus consume charges --from-beginning --max-messages 1`)
 // checkRelayData checks that the timer still waits, and that the relay drops a duplicate of the stored id.
 func checkRelayData(t *testing.T, b *harness.Broker) {
 	t.Helper()
-	before, fresh := endOffset(t, b, "charges"), time.Now().UnixNano()
+	// The end offset would not do, because a crash on another machine leaves a gap.
+	before := strings.Count(runCommands(t, b, "gracchus consume charges --from-beginning --exit"), "\n")
+	fresh := time.Now().UnixNano()
 	got := runCommands(t, b, fmt.Sprintf(`
 echo duplicate | gracchus produce charges.in --key 1 -H relay.dedup.id=stored
 echo fresh | gracchus produce charges.in --key 1 -H relay.dedup.id=%d
 gracchus consume charges --from-beginning --max-messages %d`, fresh, before+1))
-	if want := "first\n" + strings.Repeat("fresh\n", int(before)); got != want {
+	if want := "first\n" + strings.Repeat("fresh\n", before); got != want {
 		t.Errorf("the target of the relay topic has %q, want %q", got, want)
 	}
 	awaitPending(t, b, "charges.in", 1)
