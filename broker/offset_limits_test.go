@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -71,4 +72,22 @@ func hangOffsetLimits(t *testing.T, replicas []int32, hangs int32, acks kgo.Acks
 	if len(result) != 1 || <-result != nil || leader.HighWatermark() != 1 {
 		t.Errorf("afterwards the produce has not succeeded, or the high watermark %d is not 1", leader.HighWatermark())
 	}
+}
+
+// If a second power failure took a committed gap, its offsets would be reported as records that are certainly lost.
+func TestFollowersSyncAGap(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startGroupSite(t, 3)
+		s.produce(0, 10)
+		s.losePower()
+		for _, n := range s.Nodes {
+			log, _ := n.Broker().Parts().Store.Log(protocol.TopicPartition{Topic: "t"})
+			poll.Until(t, "the gap is committed", func() bool { return log.HighWatermark() > 10 })
+			synctest.Wait()
+			if synced := log.Flusher.SyncedOffset(); synced != log.EndOffset() {
+				t.Errorf("broker %d has synced up to %d, and its gap ends at %d", n.ID, synced, log.EndOffset())
+			}
+		}
+	})
 }

@@ -73,7 +73,7 @@ func (f *fetcher) applyData(fp *fetchedPartition, resp *kmsg.FetchResponseTopicP
 		return
 	}
 	lagBefore := fp.partition.copier.lag.Load() // how many committed records the log lacked before this response
-	if fp.partition.internal && record.AnyWantsSync(resp.RecordBatches) {
+	if record.AnyWantsSync(resp.RecordBatches, fp.partition.internal) {
 		fp.wantsSync = true
 	}
 	if err := f.appendRecords(fp, resp); err != nil {
@@ -207,7 +207,7 @@ func (f *fetcher) sync() {
 	f.unsynced = f.unsynced[:0]
 }
 
-// makeAcknowledgeable is that of the role, but also syncs a batch that a coordinator has marked.
+// makeAcknowledgeable is that of the role, but also syncs the batches of record.AnyWantsSync.
 func (fp *fetchedPartition) makeAcknowledgeable() error {
 	if !fp.wantsSync {
 		return fp.role.makeAcknowledgeable()

@@ -9,14 +9,15 @@ func (b Batch) WantsSync() bool {
 	return b.Magic() >= 2 && !b.HasProducerID() && b.BaseSequence() == SyncSequence
 }
 
-// AnyWantsSync reports whether one of the complete batches in data has the mark SyncSequence.
-func AnyWantsSync(data []byte) bool {
+// AnyWantsSync reports whether a follower must sync one of the complete batches in data before it acknowledges them: a gap, a sync
+// point, or in an internal topic any batch with the mark SyncSequence. In other topics, a client may have set that mark.
+func AnyWantsSync(data []byte, isInternal bool) bool {
 	for {
 		entry, rest, err := NextEntry(data)
 		if err != nil {
 			return false
 		}
-		if entry.WantsSync() {
+		if entry.Magic() >= 2 && (entry.IsGap() || entry.IsSyncPoint() || isInternal && entry.WantsSync()) {
 			return true
 		}
 		data = rest
