@@ -57,7 +57,7 @@ func (c *copier) truncateTo(log *commitlog.Log, leaderEpoch int32, offset int64)
 	}
 	// Compaction may have removed older records in favour of those that go now. The leader still has the older ones, so this
 	// replica copies the whole log again. That would not help a mirror that discards records, because its leader does so too.
-	if offset < log.Compactor.CleanedOffset() && !log.MirrorState().IsDiscarding() {
+	if log.Compactor.MayHaveUsed(offset) && !log.MirrorState().IsDiscarding() {
 		offset = min(offset, log.StartOffset())
 	}
 	return c.setAsideAndTruncate(log, offset)

@@ -100,18 +100,18 @@ func (s *Store) newCleaner() *cleaner.Cleaner {
 		Compaction:    s.cfg.Compaction,
 		CompactedLogs: s.table.compactedLogs,
 		// The cleaner has just synced the log. With the recovery point saved, no recovery reads the part that it is about to replace.
-		BeforeReplace: func(log *commitlog.Log) error { return s.checkpoint(log, recoveryPoints) },
+		BeforeReplace: func(log *commitlog.Log) error { return s.checkpoint(log, recoveryPoints, highWatermarks) },
 		OnCleaned:     func(log *commitlog.Log) error { return s.checkpoint(log, cleanerOffsets) },
 	}, allLogs, s.logger)
 }
 
-// checkpoint updates a checkpoint file of the log's directory.
-func (s *Store) checkpoint(log *commitlog.Log, kind checkpointKind) error {
+// checkpoint updates checkpoint files of the log's directory.
+func (s *Store) checkpoint(log *commitlog.Log, kinds ...checkpointKind) error {
 	pl := s.table.get(log.Partition())
 	if pl == nil || pl.log != log {
 		return nil // the log was deleted
 	}
-	return pl.dir.checkpoints.update(kind)
+	return pl.dir.checkpoints.update(kinds...)
 }
 
 // Files returns the cache of open files that all logs share.

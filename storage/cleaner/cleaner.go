@@ -64,7 +64,8 @@ type Config struct {
 	CompactedLogs func() iter.Seq[*commitlog.Log]
 	// BeforeReplace, if set, is called during a compaction, after the whole log has been synced and before
 	// segments are replaced. It must write the log's recovery point to its checkpoint file. After a
-	// crash, the compacted part is then neither recovered nor read again for the producers' states.
+	// crash, the compacted part is then neither recovered nor read again for the producers' states. It must also write
+	// the high watermark, on which commitlog.Compactor.MayHaveUsed relies.
 	BeforeReplace func(*commitlog.Log) error
 	// OnCleaned, if set, is called when a log's cleaned offset, up to which it is compacted, has
 	// changed. It must write that offset to its checkpoint file.

@@ -45,6 +45,13 @@ func (c *Compactor) onEmptied() { c.onTruncated(notCleaned) }
 // newest record of each key there. It is −1 if the log was never compacted.
 func (c *Compactor) CleanedOffset() int64 { return c.cleaned.Load() }
 
+// MayHaveUsed reports whether compaction may have removed older records in favour of those from offset on. The cleaned offset rises
+// only at the end of a compaction. One that still runs, or that a crash has ended, may have used any committed record of a sealed segment.
+func (c *Compactor) MayHaveUsed(offset int64) bool {
+	usableEnd := min(c.offsets.committed(), c.segments.active().base)
+	return offset < c.CleanedOffset() || c.cfg.Load().Compact && offset < usableEnd
+}
+
 // Pause keeps the log from being compacted until Resume. It waits for a replacement of segments that is in progress. Any later
 // step of a running compaction fails with ErrCompactionObsolete.
 func (c *Compactor) Pause() {
