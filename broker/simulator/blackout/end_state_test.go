@@ -155,6 +155,9 @@ func (s *site) readReplicas(end *endState, tp protocol.TopicPartition, leader *s
 			continue
 		}
 		other := simulator.LogOf(n.Disk, tp)
+		if tp.Topic == relayTopic { // each replica deletes the finished segments at its own time
+			log, other = batchesFrom(log, end.relayStart), batchesFrom(other, end.relayStart)
+		}
 		// Each replica compacts at its own time.
 		isSame := bytes.Equal(log, other) || isCompacted(tp.Topic) && maps.Equal(s.lastOfEachKey(tp, log), s.lastOfEachKey(tp, other))
 		if !isSame {
@@ -163,6 +166,17 @@ func (s *site) readReplicas(end *endState, tp protocol.TopicPartition, leader *s
 				tp, n.Name(), len(other), len(log), offset))
 		}
 	}
+}
+
+// batchesFrom returns a log without the batches below offset.
+func batchesFrom(log []byte, offset int64) []byte {
+	for b := range simulator.BatchesOf(log) {
+		if b.NextOffset() > offset {
+			break
+		}
+		log = log[len(b):]
+	}
+	return log
 }
 
 // lastOfEachKey leaves out the records of transactions, because compaction removes the aborted ones.
