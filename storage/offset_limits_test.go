@@ -130,10 +130,11 @@ func TestSteadyProducerNeverWaitsForTheLimit(t *testing.T) {
 		acknowledge(t, log, 1)
 		faults.Delay(func(c vfstest.Call) time.Duration {
 			if c.Op == vfstest.OpSync && strings.Contains(c.Name, limitsFile) {
-				return time.Second
+				return 900 * time.Millisecond
 			}
 			return 0
 		})
+		time.Sleep(300 * time.Millisecond) // so that no append coincides with a measurement of the rate, or with the end of a write
 		for range 200 {
 			before := time.Now()
 			acknowledge(t, log, 1000)
@@ -142,8 +143,9 @@ func TestSteadyProducerNeverWaitsForTheLimit(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 		}
-		if n := writes.Load(); n > 15 {
-			t.Errorf("%d writes of the limits in 200 s, want at most 15", n)
+		const renewals, atStart = 200 / 15, 3 // a renewal comes after 3/8 of 40 s; the first writes find the rate
+		if n := writes.Load(); n > renewals+atStart {
+			t.Errorf("%d writes of the limits in 200 s, want at most %d", n, renewals+atStart)
 		}
 	})
 }
