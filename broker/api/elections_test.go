@@ -31,7 +31,10 @@ type elector struct {
 func newElector(t *testing.T) *elector {
 	e := &elector{nodes: newNodes(t, 3), offline: map[int32]bool{}}
 	e.onLookAgain = func(id int32) { e.asking.Go(func() { e.tell(id) }) }
-	t.Cleanup(e.asking.Wait)
+	t.Cleanup(func() {
+		synctest.Wait() // a broker that has just appended a gap is about to ask
+		e.asking.Wait()
+	})
 	e.create(t0, 1, 2, 3)
 	for range 10 {
 		e.append(1, t0, "record")
