@@ -27,9 +27,11 @@ func recordTieredData(t *testing.T, b *harness.Broker, topic string) {
 	}
 }
 
+// awaitLocalStart waits until no record below offset is local. A gap that follows them can be uploaded too.
 func awaitLocalStart(t *testing.T, b *harness.Broker, topic string, offset int) {
 	t.Helper()
-	runCommands(t, b, fmt.Sprintf(`until gracchus topic describe %s --json | grep '"localStartOffset": %d,' >/dev/null; do sleep 0.1; done`, topic, offset))
+	hasPassed := fmt.Sprintf(`awk '/"localStartOffset":/ && $2 + 0 >= %d { found = 1 } END { exit !found }'`, offset)
+	runCommands(t, b, fmt.Sprintf(`until gracchus topic describe %s --json | %s; do sleep 0.1; done`, topic, hasPassed))
 }
 
 func checkTieredData(t *testing.T, b *harness.Broker, topic string) {
