@@ -70,8 +70,8 @@ func (h *txnHandlers) offsetsToCommit(req *kmsg.TxnOffsetCommitRequest, allowed 
 // verifyCommit checks that the group's partition of __consumer_offsets is in the transaction. From request version 5 on, which
 // uses version 2 of the transaction protocol (TxnV2), it adds the partition to the transaction instead.
 //
-// It returns nil without a check if the group has no name, or if its partition cannot be found on this broker. The commit
-// then goes on to the group coordinator, which returns the right error for these cases.
+// It returns nil without a check if the group has no name, or no partition yet. The commit then goes on to the group coordinator,
+// which returns the right error for these cases.
 func (h *txnHandlers) verifyCommit(ctx context.Context, version int16, req *kmsg.TxnOffsetCommitRequest) error {
 	switch {
 	case req.Group == "":
@@ -86,9 +86,13 @@ func (h *txnHandlers) verifyCommit(ctx context.Context, version int16, req *kmsg
 		return nil
 	}
 	tp := protocol.TopicPartition{Topic: protocol.ConsumerOffsetsTopic, Partition: n}
+	// If the commit went on, this broker could lead by the time of the append. That would refuse the unverified batch with a fatal error.
 	part, err := h.replicas.Partition(tp)
 	if err != nil {
-		return nil
+		return kerr.NotCoordinator
+	}
+	if _, leads := part.Leads(); !leads {
+		return kerr.NotCoordinator
 	}
 	// txnCheck asks the transaction coordinator, as it does for a Produce request. finish leaves the errors in check.failed.
 	check := txnCheck{
