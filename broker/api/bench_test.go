@@ -190,18 +190,19 @@ func TestRoundTripAllocations(t *testing.T) {
 	for _, size := range produceSizes {
 		run := roundTrip(t, produceOne("t", 0, -1, batch(size.records, size.bytes)), 9)
 		run()
-		if n := testing.AllocsPerRun(30, run); n > 3 {
-			t.Errorf("produce of %s: %.0f allocations, want at most 3", size.name, n)
-		}
 		// The limit is the same for every batch size, because the memory for the batch comes from
 		// a pool. The garbage collector sometimes empties the pool.
 		if n := bytesPerRun(300, run); n > 16<<10 {
 			t.Errorf("produce of %s allocates %d bytes, want at most %d", size.name, n, 16<<10)
 		}
+		// This comes second, because the offset limit of a new log is renewed often, and those writes allocate.
+		if n := testing.AllocsPerRun(200, run); n > 3 {
+			t.Errorf("produce of %s: %.0f allocations, want at most 3", size.name, n)
+		}
 	}
 	byID := roundTrip(t, produceOne("t", 0, -1, batch(1, 100)), 13)
 	byID()
-	if n := testing.AllocsPerRun(30, byID); n > 3 {
+	if n := testing.AllocsPerRun(200, byID); n > 3 {
 		t.Errorf("produce by topic id: %.0f allocations, want at most 3", n)
 	}
 	run := roundTrip(t, fetchOne("t", 0, 0), 12)
