@@ -2,6 +2,8 @@ package blackout
 
 import (
 	"bytes"
+	"errors"
+	"io/fs"
 	"testing"
 	"testing/synctest"
 
@@ -43,7 +45,8 @@ func loseSuccessorsOfCompactedRecord(t *testing.T, isInterrupted bool) {
 	poll.Until(t, "compaction has removed the first record", func() bool { return !hasFirst() })
 	c.StopBroker(1)
 	if isInterrupted { // as after a crash just before the end of the compaction
-		if err := c.Nodes[0].Disk.Remove("/a/cleaner-offset-checkpoint"); err != nil {
+		err := c.Nodes[0].Disk.Remove("/a/cleaner-offset-checkpoint")
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // the stop itself may have interrupted it
 			t.Fatal(err)
 		}
 	}
