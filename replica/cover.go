@@ -31,7 +31,7 @@ func (c *Committer) NotifyCovered(offset int64, epoch int32, notify func(error))
 	if done {
 		c.updateHighWatermark() // the syncer may come later than the producer's next request
 	} else {
-		c.shared.syncer.request(c) // the limit of an idle log may have been lowered after the append, which then has not asked
+		c.shared.syncer.request(c) // the append has not asked for a limit if that was lowered only afterwards, as for an idle log
 	}
 	return cancel, done
 }

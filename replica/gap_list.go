@@ -9,7 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// gapList has the gaps that a log had in a leader epoch. A log gets a new gap only with a new epoch.
+// gapList has the gaps that a log had at one version. A log gets a new gap only with a new leader epoch.
 type gapList struct {
 	version gapsVersion
 	gaps    record.Gaps

@@ -86,7 +86,7 @@ func (h *txnHandlers) verifyCommit(ctx context.Context, version int16, req *kmsg
 		return nil
 	}
 	tp := protocol.TopicPartition{Topic: protocol.ConsumerOffsetsTopic, Partition: n}
-	// If the commit went on, this broker could lead by the time of the append. That would refuse the unverified batch with a fatal error.
+	// A broker that does not lead must refuse here. If it led by the time of the append, the unverified batch would get a fatal error.
 	part, err := h.replicas.Partition(tp)
 	if err != nil {
 		return kerr.NotCoordinator

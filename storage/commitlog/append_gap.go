@@ -6,8 +6,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// maxGapOffsets is the most offsets in one batch of a gap. A segment spans fewer than 2³¹ offsets, so this leaves room for records.
-const maxGapOffsets = 1 << 30
+// offsetsPerGapBatch is the most offsets in one batch of a gap. A segment spans fewer than 2³¹ offsets, so this leaves room for records.
+const offsetsPerGapBatch = 1 << 30
 
 // AppendGap appends empty batches (see record.Gap), so that the next record gets the offset upTo. It does nothing if the log is
 // that long already. The partition serves nobody until then, so the batches may use the reserve of a full disk.
@@ -22,7 +22,7 @@ func (l *Log) AppendGap(upTo int64, leaderEpoch int32) error {
 		return l.status.storageError("append", fmt.Errorf("a gap from offset %d to %d is too large", end, upTo))
 	}
 	for end := l.offsets.end.Load(); end < upTo; end = l.offsets.end.Load() {
-		b := record.Gap(int32(min(upTo-end, maxGapOffsets)))
+		b := record.Gap(int32(min(upTo-end, offsetsPerGapBatch)))
 		if err := l.appender.checkSpace(Unblocking, len(b)); err != nil {
 			return err
 		}
