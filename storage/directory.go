@@ -27,6 +27,7 @@ type directory struct {
 	fs     *watchedFS // all access to the directory goes through it
 	logger *slog.Logger
 	table  *logTable // of the store
+	damage *Damage   // of the store
 	space  diskSpace // handles a full disk, with the help of a reserve: a file that holds some space back
 	// writes detects a disk that hangs.
 	writes  writeMonitor

@@ -32,6 +32,7 @@ func (l logOpener) open(
 	o.OldProducerIDBound = l.cfg.OldProducerIDBound
 	o.Logger = d.logger
 	o.OnTruncate = d.checkpointAfterTruncation
+	o.OnDamage = d.noteDamage
 	o.Disk = d              // tells the log whether the disk hangs
 	o.Observer = &d.changes // learns which logs have work for the periodic tasks
 	o.Space = &d.space      // decides which appends a full disk accepts

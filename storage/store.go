@@ -34,6 +34,7 @@ type Store struct {
 	Mover       Mover       // moves partitions between directories
 	Monitor     Monitor     // handles directories that fail or hang
 	Doubts      Doubts      // knows which logs may have lost records
+	Damage      Damage      // knows which logs are damaged
 	table       *logTable   // the open logs
 	opener      logOpener
 	cleaner     *cleaner.Cleaner // retention and compaction
@@ -82,8 +83,10 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 	s.opener = logOpener{cfg: &s.cfg, files: files}
 	s.Placement = Placement{dirs: dirs, table: table, preferred: map[protocol.TopicPartition]string{}}
 	s.Doubts = Doubts{dirs: dirs}
+	s.Damage = Damage{table: table}
 	for _, d := range dirs {
 		d.limits.doubts = &s.Doubts
+		d.damage = &s.Damage
 	}
 	s.Mover = Mover{dirs: dirs, table: table, opener: s.opener}
 	s.Monitor = Monitor{dirs: dirs, table: table, failed: failed, stallTimeout: cfg.StallTimeout}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -53,6 +54,9 @@ type Options struct {
 	//
 	// OnTruncate runs with the log's locks held, so the only thing that it is allowed to do with the log is to read its offsets.
 	OnTruncate func(protocol.TopicPartition) error
+	// OnDamage is called when the log finds damage, and at each change of its state. It may run with the log's locks held, and must
+	// not block or call the log. Optional.
+	OnDamage func(replicastatus.Damage)
 	// Space decides which appends go on when the disk is full. Optional.
 	Space Space
 	// Limits stores the offset limit. Without it, all offsets may be acknowledged.
