@@ -59,8 +59,7 @@ func (r *Roles) RefusedLogs() (refused []RefusedLog) {
 	return refused
 }
 
-// hasOtherID reports whether a log has another topic id than id. A zero id is unknown, and matches every id.
+// hasOtherID reports whether a log belongs to another topic than the one with id.
 func hasOtherID(log *commitlog.Log, id protocol.TopicID) bool {
-	logID := log.Metadata.TopicID()
-	return !id.IsZero() && !logID.IsZero() && logID != id
+	return commitlog.IsOtherTopic(log.Metadata.TopicID(), id)
 }

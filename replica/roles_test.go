@@ -34,7 +34,7 @@ func id(id protocol.TopicID) func(*RoleChange) {
 // TestReceiverRules applies a second change to a partition that this broker leads in epoch 5.
 func TestReceiverRules(t *testing.T) {
 	other := tID
-	other[0]++
+	other[0], other[15] = 0xff, 0xff
 	for _, c := range []struct {
 		name   string
 		change RoleChange

@@ -50,7 +50,7 @@ func (d *directory) checkNameIsFree(tp protocol.TopicPartition, id protocol.Topi
 	if err != nil {
 		return storageError(err)
 	}
-	if !stored.IsZero() && !id.IsZero() && stored != id {
+	if commitlog.IsOtherTopic(stored, id) {
 		return fmt.Errorf("%s has topic id %v and not %v; move it elsewhere: %w", d.join(name), stored, id, kerr.InconsistentTopicID)
 	}
 	return nil

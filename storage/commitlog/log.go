@@ -78,7 +78,7 @@ func newLog(o Options) *Log {
 	l.segments = segmentList{cfg: &l.cfg, dir: &l.dir}
 	l.tierState = tierState{core: c}
 	l.Reader = Reader{core: c, epochs: &l.Metadata.epochs}
-	l.Metadata = Metadata{core: c, onTruncate: o.OnTruncate, epochs: epochs{dir: &l.dir}}
+	l.Metadata = Metadata{core: c, onTruncate: o.OnTruncate, onDamage: o.OnDamage, epochs: epochs{dir: &l.dir}}
 	l.Producers = Producers{
 		core:               c,
 		epochs:             &metadata.epochs,

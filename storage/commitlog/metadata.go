@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -19,6 +20,7 @@ type Metadata struct {
 	// onTruncate, if not nil, writes the checkpoint files of the log directory after a truncation has lowered the log's offsets.
 	// It must have succeeded before the next append.
 	onTruncate func(protocol.TopicPartition) error
+	onDamage   func(replicastatus.Damage) // see Options.OnDamage
 
 	topicID atomic.Pointer[protocol.TopicID] // changed with mu held; nil: unknown
 	epochs  epochs                           // no epoch begins above the end offset
@@ -39,7 +41,7 @@ func (m *Metadata) TopicID() protocol.TopicID {
 }
 
 // SetTopicID stores the topic's id. partition.metadata is written before the next append or by
-// Close. If the log has another id, the error wraps kerr.InconsistentTopicID.
+// Close. It replaces a damaged id. If the log has another topic's id, the error wraps kerr.InconsistentTopicID.
 func (m *Metadata) SetTopicID(id protocol.TopicID) error {
 	if id.IsZero() || m.TopicID() == id {
 		return nil
@@ -49,8 +51,11 @@ func (m *Metadata) SetTopicID(id protocol.TopicID) error {
 	switch stored := m.TopicID(); {
 	case stored == id: // another goroutine has set it since the check above
 		return nil
-	case !stored.IsZero():
+	case IsOtherTopic(stored, id):
 		return fmt.Errorf("%s has topic id %s and not %s: %w", m.status.partition, stored, id, kerr.InconsistentTopicID)
+	case !stored.IsZero():
+		m.idSaved = false
+		m.reportDamagedID(fmt.Errorf("the topic id %s differs in one bit from %s", stored, id))
 	}
 	m.topicID.Store(&id)
 	m.writePending = true

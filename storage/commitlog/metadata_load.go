@@ -7,7 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// loadTopicID reads the topic's id. If the file is damaged, as after a power failure, it is
+// loadTopicID reads the topic's id. If the file cannot be parsed, it is
 // removed. The controller sends the id again in LeaderAndIsr, and SetTopicID stores it.
 // Kafka 3.9.2 is stricter: it does not start if the file is empty, and takes the whole log directory offline
 // if a line is damaged.
@@ -22,9 +22,12 @@ func (m *Metadata) loadTopicID() error {
 	}
 	id, err := parseMetadata(data)
 	if err != nil {
-		m.status.logger().Warn("partition.metadata is damaged, probably by a power failure: "+
-			"it is removed, and written again when the controller sends the topic's id",
-			"file", path, "bytes", len(data), "err", err)
+		if len(data) > 0 {
+			m.reportDamagedID(err)
+		} else { // a power failure can leave the file empty if it was not synced
+			m.status.logger().Warn("partition.metadata is empty, probably after a power failure: "+
+				"it is removed, and written again when the controller sends the topic's id", "file", path)
+		}
 		m.dir.changed = true
 		return m.dir.fs.Remove(path)
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -102,7 +103,7 @@ func (c *comparison) whyStray(partition int32, log localLog) Reason {
 }
 
 func (c *comparison) hasOtherID(log localLog) bool {
-	return !log.id.IsZero() && !c.assignment.ID.IsZero() && log.id != c.assignment.ID
+	return commitlog.IsOtherTopic(log.id, c.assignment.ID)
 }
 
 // isMissing reports whether the log of a restored partition counts as missing. The partition may have been reassigned after the
