@@ -283,7 +283,7 @@ func setDirtyRatio(t *testing.T, b *harness.Broker, ratio string) {
 func waitForCompaction(t *testing.T, dir string, stable int64) {
 	t.Helper()
 	poller.Until(t, "the topics are compacted to their ends", func() bool {
-		checkpoint, err := os.ReadFile(filepath.Join(dir, "cleaner-offset-checkpoint"))
+		checkpoint, err := harness.ReadCheckpoint(filepath.Join(dir, "cleaner-offset-checkpoint"))
 		if err != nil && !os.IsNotExist(err) {
 			t.Fatal(err)
 		}

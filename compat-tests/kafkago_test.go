@@ -2,7 +2,6 @@ package compat
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -32,7 +31,7 @@ func TestKafkaGoReadsCompactedTopic(t *testing.T) {
 		}
 	}
 	poller.Until(t, "the topic is compacted to its end", func() bool {
-		checkpoint, err := os.ReadFile(filepath.Join(dir, "cleaner-offset-checkpoint"))
+		checkpoint, err := harness.ReadCheckpoint(filepath.Join(dir, "cleaner-offset-checkpoint"))
 		return err == nil && strings.Contains(string(checkpoint), "\ncompacted 0 9\n")
 	})
 	reader := kafka.NewReader(kafka.ReaderConfig{Brokers: []string{b.Addr}, Topic: "compacted", MaxWait: 200 * time.Millisecond})

@@ -276,7 +276,7 @@ func (g *groupsLedger) compact(t *testing.T, b *harness.Broker) {
 	for p := range churned {
 		dir := filepath.Join(b.Options.Dirs[0], fmt.Sprintf("%s-%d", topic, p))
 		poller.Until(t, fmt.Sprintf("%s-%d is compacted to its end", topic, p), func() bool {
-			checkpoint, err := os.ReadFile(filepath.Join(b.Options.Dirs[0], "cleaner-offset-checkpoint"))
+			checkpoint, err := harness.ReadCheckpoint(filepath.Join(b.Options.Dirs[0], "cleaner-offset-checkpoint"))
 			if err != nil && !os.IsNotExist(err) {
 				t.Fatal(err)
 			}

@@ -159,7 +159,7 @@ var transactionErrors = regexp.MustCompile(`(?m)^.*ERROR.*(__transaction_state|T
 func (l *transactionsLedger) compacted(t *testing.T) {
 	t.Helper()
 	poller.Until(t, "__transaction_state is compacted", func() bool {
-		checkpoint, err := os.ReadFile(filepath.Join(l.o.Dirs[0], "cleaner-offset-checkpoint"))
+		checkpoint, err := harness.ReadCheckpoint(filepath.Join(l.o.Dirs[0], "cleaner-offset-checkpoint"))
 		if err != nil && !os.IsNotExist(err) {
 			t.Fatal(err)
 		}

@@ -55,12 +55,13 @@ func (t *followerTracker) followerFetched(r *role, req *ReadRequest, leaderEnd i
 		return nil // not reached: the caller has checked that
 	}
 	t.applyFollowerProgress(tracked, req.ReplicaID, req.Wakeups)
+	startRestored := r.log.Retention.RestoreStartOffset(req.Follower.LogStart)
 	// Two kinds of waiting requests must look at the partition again:
 	//
 	//   - A DeleteRecords request waits for the follower's log start offset.
 	//   - The follower's own fetch may wait at offset 100, while an abandoned fetch for 90 has arrived late and was just recorded.
 	//     The waiting fetch notices the wrong offset, and the follower's next request corrects it.
-	if outcome.logStartChanged || outcome.offsetWentBack {
+	if outcome.logStartChanged || outcome.offsetWentBack || startRestored {
 		t.watchers.notify(allChanges, nil)
 	}
 	return nil

@@ -12,7 +12,8 @@ import (
 
 // Names of Kafka's checkpoint files. Every log directory has one of each. They are text files:
 // a version line ("0"), a line with the number of entries, and a line "topic partition offset"
-// for each entry. An empty file has no entries; Kafka creates checkpoint files empty.
+// for each entry. An empty file has no entries; Kafka creates checkpoint files empty. This broker ends the last entry
+// with a trailer, which has a checksum and the checkpointSerials.
 const (
 	recoveryPointFile = "recovery-point-offset-checkpoint"
 	logStartFile      = "log-start-offset-checkpoint"
@@ -20,7 +21,10 @@ const (
 	cleanerFile       = "cleaner-offset-checkpoint"
 )
 
-const checkpointVersion = 0
+const (
+	checkpointVersion     = 0
+	checkpointHeaderLines = 2 // the version and the count
+)
 
 // errCheckpoint is wrapped by all errors about the content of a checkpoint file.
 var errCheckpoint = errors.New("malformed checkpoint")
@@ -31,7 +35,26 @@ type checkpointEntry struct {
 	offset int64
 }
 
-// parseCheckpoint reads a whole checkpoint file. It accepts only what Kafka or this broker can
+// checkpointContent is the content of a checkpoint file.
+type checkpointContent struct {
+	offsets map[protocol.TopicPartition]int64
+	serials checkpointSerials // all 0 if the file has no trailer
+}
+
+func (c checkpointContent) hasChecksum() bool { return c.serials != checkpointSerials{} }
+
+// checkAndParseCheckpoint reads a whole checkpoint file. If it has a trailer that does not fit, the error also wraps errChecksum.
+func checkAndParseCheckpoint(data []byte) (checkpointContent, error) {
+	var content checkpointContent
+	text, err := cutTrailer(data, content.serials[:])
+	if err != nil {
+		return checkpointContent{}, fmt.Errorf("%w: %w", errCheckpoint, err)
+	}
+	content.offsets, err = parseCheckpoint(text)
+	return content, err
+}
+
+// parseCheckpoint reads the entries of a checkpoint file. It accepts only what Kafka or this broker can
 // have written: the right version, the announced number of lines, three fields in each, and no
 // negative numbers. If a partition has two lines, the last one counts.
 func parseCheckpoint(data []byte) (map[protocol.TopicPartition]int64, error) {
@@ -53,28 +76,26 @@ func parseCheckpoint(data []byte) (map[protocol.TopicPartition]int64, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: count line %q", errCheckpoint, clip(lines[1]))
 	}
-	const headerLines = 2 // the version and the count
-	if entries := len(lines) - headerLines; int64(entries) != count {
+	if entries := len(lines) - checkpointHeaderLines; int64(entries) != count {
 		return nil, fmt.Errorf("%w: %d entries, but the count is %d", errCheckpoint, entries, count)
 	}
 	offsets := make(map[protocol.TopicPartition]int64, count)
-	for i, line := range lines[headerLines:] {
+	for i, line := range lines[checkpointHeaderLines:] {
 		entry, err := parseCheckpointEntry(line)
 		if err != nil {
-			return nil, fmt.Errorf("%w: line %d: %w", errCheckpoint, headerLines+i+1, err)
+			return nil, fmt.Errorf("%w: line %d: %w", errCheckpoint, checkpointHeaderLines+i+1, err)
 		}
 		offsets[entry.tp] = entry.offset
 	}
 	return offsets, nil
 }
 
-// salvageCheckpoint returns the entries that can still be read in a malformed checkpoint file, for
-// example after a power failure. ok is false if the file has another version, because the format
-// of its lines is unknown then.
+// salvageCheckpoint returns the entries that can still be read in a malformed checkpoint file. ok is false if the file has
+// entries of another version, because their format is unknown.
 func salvageCheckpoint(data []byte) (offsets map[protocol.TopicPartition]int64, ok bool) {
 	whole := data[:bytes.LastIndexByte(data, '\n')+1] // a last line without a line end may be cut off, so leave it out
 	lines := splitLines(whole)
-	if len(lines) == 0 {
+	if len(lines) <= checkpointHeaderLines { // without entries, even a wrong version is harmless
 		return nil, true
 	}
 	if v, err := parseNumber(lines[0], math.MaxInt32); err == nil && v != checkpointVersion {
@@ -82,6 +103,9 @@ func salvageCheckpoint(data []byte) (offsets map[protocol.TopicPartition]int64, 
 	}
 	offsets = map[protocol.TopicPartition]int64{}
 	for _, line := range lines[1:] { // the count line is skipped like any other line that is no entry
+		if bytes.IndexByte(line, 0) >= 0 { // zeros may have joined the parts of two lines
+			continue
+		}
 		if entry, err := parseCheckpointEntry(line); err == nil {
 			offsets[entry.tp] = entry.offset
 		}

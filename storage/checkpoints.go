@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -43,7 +44,8 @@ type checkpoints struct {
 	hasRemovedLogs bool            // see dropRemoved
 	unsorted       bool            // logs is not sorted by name
 	stale          [checkpointKinds]map[protocol.TopicPartition]struct{}
-	damaged        [checkpointKinds]bool // the file must be rewritten even if its entries are right
+	serials        checkpointSerials     // of the files that are durable
+	mustRewrite    [checkpointKinds]bool // the file is damaged or lacks a checksum, even if its entries are right
 	verified       [checkpointKinds]bool // updateIfMoved has found the file right, and no offset has moved since
 
 	// Buffers that every write reuses.
@@ -162,7 +164,7 @@ func (c *checkpoints) updateLocked(kind checkpointKind) error {
 	}
 	c.dropRemoved()
 	hasMoved := func(pl *partitionLog) bool { return pl.checkpointOffset(kind) != pl.savedOffsets[kind] }
-	if len(c.stale[kind]) == 0 && !c.damaged[kind] && !slices.ContainsFunc(c.logs, hasMoved) {
+	if len(c.stale[kind]) == 0 && !c.mustRewrite[kind] && !slices.ContainsFunc(c.logs, hasMoved) {
 		return nil
 	}
 	return c.write(kind)
@@ -190,11 +192,16 @@ func (c *checkpoints) write(kind checkpointKind) error {
 			c.buf = appendCheckpointEntry(c.buf, checkpointEntry{pl.tp, c.next[i]})
 		}
 	}
+	serials := c.serials.next(kind, time.Now())
+	if lines > 0 {
+		c.buf = serials.seal(c.buf)
+	}
 	if err := vfs.WriteFileAtomic(c.dir.fs, c.dir.join(checkpointFiles[kind]), c.buf); err != nil {
 		return fmt.Errorf("write %s: %w", checkpointFiles[kind], storageError(err))
 	}
 	clear(c.stale[kind])
-	c.damaged[kind] = false
+	c.serials = serials
+	c.mustRewrite[kind] = false
 	for i, pl := range c.logs {
 		pl.savedOffsets[kind] = c.next[i]
 	}

@@ -36,6 +36,11 @@ func TestCleanerCheckpointIsPreserved(t *testing.T) {
 	put(t, mem, "/a/"+cleanerFile, before)
 	s = loaded(t, mem, "/a")
 	stop(t, s)
+	before = get(t, mem, "/a/"+cleanerFile)
+	if !hasTrailer([]byte(before)) || withoutTrailer(before) != "0\n2\nt 0 5\nt 1 17\n" {
+		t.Errorf("the checkpoint is %q, want its entries with a checksum", before)
+	}
+	stop(t, loaded(t, mem, "/a"))
 	if got := get(t, mem, "/a/"+cleanerFile); got != before {
 		t.Errorf("the unchanged checkpoint was written again: %q", got)
 	}
@@ -44,12 +49,12 @@ func TestCleanerCheckpointIsPreserved(t *testing.T) {
 		t.Fatal(err)
 	}
 	stop(t, s)
-	if got := get(t, mem, "/a/"+cleanerFile); got != "0\n1\nt 1 17\n" {
+	if got := withoutTrailer(get(t, mem, "/a/"+cleanerFile)); got != "0\n1\nt 1 17\n" {
 		t.Errorf("after the deletion of t-0 the checkpoint is %q, want only t 1", got)
 	}
 	put(t, mem, "/a/"+cleanerFile, "0\n2\nt 1 17\nt 2 21\n")
 	stop(t, loaded(t, mem, "/a"))
-	if got := get(t, mem, "/a/"+cleanerFile); got != "0\n1\nt 1 17\n" {
+	if got := withoutTrailer(get(t, mem, "/a/"+cleanerFile)); got != "0\n1\nt 1 17\n" {
 		t.Errorf("the checkpoint is %q, want no entry above the end of t-2", got)
 	}
 }

@@ -40,7 +40,7 @@ func TestLogsAreCompacted(t *testing.T) {
 		if cleaned <= 0 || log.Size() >= size/2 || s.cleaner.Status().LastRun.IsZero() {
 			t.Errorf("cleaned offset %d, %d of %d bytes, status %+v; want at most half of the bytes", cleaned, log.Size(), size, s.cleaner.Status())
 		}
-		if got, want := get(t, mem, "/a/"+cleanerFile), fmt.Sprintf("0\n1\nt 0 %d\n", cleaned); got != want {
+		if got, want := withoutTrailer(get(t, mem, "/a/"+cleanerFile)), fmt.Sprintf("0\n1\nt 0 %d\n", cleaned); got != want {
 			t.Errorf("%s:\n%s\nwant\n%s", cleanerFile, got, want)
 		}
 		// The compacted part needs no recovery after a crash.
@@ -49,7 +49,7 @@ func TestLogsAreCompacted(t *testing.T) {
 		}
 		log.AdvanceHighWatermark(log.EndOffset())
 		must(t, log.TruncateTo(cleaned-1))
-		if got := get(t, mem, "/a/"+cleanerFile); !strings.Contains(got, fmt.Sprintf("t 0 %d\n", log.EndOffset())) {
+		if got := withoutTrailer(get(t, mem, "/a/"+cleanerFile)); !strings.Contains(got, fmt.Sprintf("t 0 %d\n", log.EndOffset())) {
 			t.Errorf("after a truncation to %d the cleaner's checkpoint is\n%s", log.EndOffset(), got)
 		}
 		stop(t, s)

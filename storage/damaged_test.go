@@ -57,7 +57,7 @@ func TestDamagedTopicID(t *testing.T) {
 	}
 }
 
-// A damaged checkpoint loses only its own entries. The directory is in service, its logs are
+// A damaged checkpoint of Kafka loses only its own entries. The directory is in service, its logs are
 // intact, and the file is written again.
 func TestDamagedCheckpoints(t *testing.T) {
 	for kind := range checkpointKinds {
@@ -74,7 +74,7 @@ func TestDamagedCheckpoints(t *testing.T) {
 		}
 		stop(t, s)
 		file := "/a/" + checkpointFiles[kind]
-		want := get(t, mem, file)
+		want := withoutTrailer(get(t, mem, file))
 		for form, content := range damagedForms(want) {
 			after := mem.Kill()
 			put(t, after, file, content)

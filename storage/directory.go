@@ -38,8 +38,9 @@ type directory struct {
 	failure atomic.Pointer[error] // why it is offline; nil while online
 	failed  chan<- *directory     // gets the directory once; never blocks, because it has room for every directory
 
-	meta    Meta // the content of meta.properties; set during start-up, by one goroutine
-	hasMeta bool
+	meta      Meta // the content of meta.properties; set during start-up, by one goroutine
+	hasMeta   bool
+	metaFiles metaFiles // the bytes of that file, and of its copy
 
 	ignoresCase bool // the file system takes Orders-0 and orders-0 for the same name; set during start-up
 

@@ -5,6 +5,7 @@
 // # A log directory
 //
 //	meta.properties                   broker id and cluster id
+//	gracchus-meta-copy                a copy of that file, from which it is repaired
 //	.lock                             locked while a broker uses the directory
 //	.kafka_cleanshutdown              exists only after a clean stop
 //	recovery-point-offset-checkpoint  per log: everything below this offset is durable

@@ -1,14 +1,9 @@
 package storage
 
 import (
-	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
-	"io/fs"
 	"time"
-
-	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
 // maxMetaBytes is the largest meta.properties that is read. The file has only a few lines.
@@ -20,17 +15,17 @@ const maxMetaBytes = 1 << 20
 func (d *directory) readMeta() error {
 	d.meta = noMeta // broker id −1, and no cluster id
 	name := d.join(metaFile)
-	data, err := vfs.ReadFile(d.fs, name, maxMetaBytes)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
+	files, err := readMetaFiles(d.fs, d.path)
 	if err != nil {
 		d.fail(err)
 		return nil
 	}
-	if len(bytes.Trim(data, "\x00")) == 0 {
-		// A power failure can leave the file empty or filled with zeros. Identify writes it
-		// again.
+	d.metaFiles = files
+	if !files.exists {
+		return nil
+	}
+	data := files.text()
+	if isAllZeros(data) { // it has no copy yet; Identify writes it again
 		d.logger.Warn("meta.properties is empty, probably after a power failure: the log directory is assumed to belong to this broker",
 			"file", name)
 		return nil
@@ -89,10 +84,15 @@ func (ds Directories) checkMetaAgree() error {
 }
 
 // Identify checks that every log directory belongs to this broker and cluster. It writes
-// meta.properties where it is missing or incomplete, and keeps an existing directory.id. Call
+// meta.properties where it is missing, incomplete or damaged, and keeps an existing directory.id. Call
 // it before [Store.Load], so that Load never changes a directory of another broker.
 func (s *Store) Identify(brokerID int32, clusterID string) error {
 	for d := range s.Directories.online() {
+		if d.metaFiles.isEditedFor(brokerID, clusterID) {
+			d.metaFiles.copied = nil // it is outdated
+			d.meta.BrokerID = brokerID
+			d.meta.ClusterID = clusterID
+		}
 		if m := d.meta; m.BrokerID >= 0 && m.BrokerID != brokerID {
 			return fmt.Errorf("log directory %s belongs to broker %d according to %s, but this is broker %d: "+
 				"set broker.id to %[2]d, or use an empty directory", d.path, m.BrokerID, d.join(metaFile), brokerID)
@@ -113,11 +113,12 @@ func (s *Store) Identify(brokerID int32, clusterID string) error {
 		want := d.meta
 		want.BrokerID = brokerID
 		want.ClusterID = clusterID
-		if d.hasMeta && want == d.meta {
-			continue
+		text := d.metaFiles.text()
+		if !d.hasMeta || want != d.meta {
+			text = want.encode(time.Now())
 		}
-		if err := vfs.WriteFileAtomic(d.fs, d.join(metaFile), want.encode(time.Now())); err != nil {
-			d.fail(fmt.Errorf("write %s (%d bytes are free): %w", metaFile, d.space.freeBytes(), err))
+		if err := d.writeMeta(text); err != nil {
+			d.fail(err)
 			continue
 		}
 		d.meta = want

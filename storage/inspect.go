@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -33,17 +32,13 @@ type InspectedPartition struct {
 // ReadMeta reads to which cluster and broker a log directory belongs. It also works while a broker runs with the directory.
 // If the directory or its meta.properties is missing, the result is noMeta, which names no cluster and no broker.
 func ReadMeta(fsys vfs.FS, path string) (Meta, error) {
-	file := filepath.Join(path, metaFile)
-	data, err := vfs.ReadFile(fsys, file, maxMetaBytes)
-	if errors.Is(err, fs.ErrNotExist) {
-		return noMeta, nil
-	}
-	if err != nil {
+	files, err := readMetaFiles(fsys, path)
+	if err != nil || !files.exists {
 		return noMeta, err
 	}
-	meta, err := parseMeta(data)
+	meta, err := parseMeta(files.text())
 	if err != nil {
-		return noMeta, fmt.Errorf("%s: %w", file, err)
+		return noMeta, fmt.Errorf("%s: %w", filepath.Join(path, metaFile), err)
 	}
 	return meta, nil
 }

@@ -110,7 +110,7 @@ func TestTakeOverFromKafka(t *testing.T) {
 					// Everything is synced now, and these logs end at their high watermarks.
 					want = before[strings.Replace(file, recoveryPointFile, highWatermarkFile, 1)]
 				}
-				if got := get(t, mem, file); sorted([]byte(got)) != sorted([]byte(want)) {
+				if got := withoutTrailer(get(t, mem, file)); sorted([]byte(got)) != sorted([]byte(want)) {
 					t.Errorf("%s is\n%s, and was\n%s", file, got, want)
 				}
 			}

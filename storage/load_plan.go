@@ -50,15 +50,11 @@ func (d *directory) beginLoading() (*checkpointOffsets, error) {
 		return nil, err
 	}
 	d.lastStopClean = clean
-	var offsets checkpointOffsets
-	for kind := range checkpointKinds {
-		offsets[kind], err = d.checkpoints.load(kind)
-		if err != nil {
-			return nil, err
-		}
-		d.lastStopClean = d.lastStopClean && !d.checkpoints.damaged[kind] // a clean stop leaves no damaged file
+	offsets, needsRecovery, err := d.checkpoints.load()
+	if needsRecovery {
+		d.lastStopClean = false
 	}
-	return &offsets, nil
+	return offsets, err
 }
 
 // selectLogs returns the logs to open. It also handles the directories that are not opened.

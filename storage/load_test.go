@@ -141,10 +141,10 @@ func TestFutureLogIsKeptWithItsLines(t *testing.T) {
 	}
 }
 
-func TestMalformedCheckpointTakesTheDirectoryOffline(t *testing.T) {
+func TestCheckpointOfAnotherVersionTakesTheDirectoryOffline(t *testing.T) {
 	for kind := range checkpointKinds {
 		mem := vfstest.NewMem()
-		put(t, mem, "/a/"+checkpointFiles[kind], "1\n0\n")
+		put(t, mem, "/a/"+checkpointFiles[kind], "1\n1\nt 0 5\n")
 		s := mustOpen(t, mem, "/a", "/b")
 		if err := load(s); err != nil {
 			t.Fatal(err)

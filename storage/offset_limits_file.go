@@ -15,7 +15,7 @@ import (
 
 // limitsFile has the offset limits of a log directory. It begins like one of Kafka's checkpoint files, and further entries may
 // have been appended. A log without an entry has acknowledged only synced records. The first record creates the file, and a clean
-// stop removes it. Kafka ignores it.
+// stop removes it. Kafka ignores it. The entries of each write end with a trailer, which has their checksum.
 const limitsFile = "gracchus-offset-limits"
 
 // savedLimits is the content of that file at the broker's start.
@@ -39,8 +39,8 @@ func (d *directory) loadLimits() (savedLimits, error) {
 	}
 	limits, err := parseLimits(data)
 	if err != nil {
-		d.logger.Warn("a file is damaged; after a reboot, the logs in its directory may have lost any number of records",
-			"file", d.join(limitsFile), "err", err)
+		d.noteRepairedFile(limitsFile, err,
+			"The file is written anew. If the host has rebooted, the logs in its directory may have lost any number of records.")
 		return savedLimits{areUnknown: true}, nil
 	}
 	return savedLimits{limits: limits}, nil
@@ -49,18 +49,20 @@ func (d *directory) loadLimits() (savedLimits, error) {
 // parseLimits returns the highest limit of each partition. The entries that the header counts must be intact, because they were
 // written atomically. A damaged later one is from an append that a crash has interrupted, so no log has used it.
 func parseLimits(data []byte) (map[protocol.TopicPartition]int64, error) {
-	const headerLines = 2 // the version and the count
 	lines := splitLines(data[:bytes.LastIndexByte(data, '\n')+1])
-	if len(lines) < headerLines {
+	if len(lines) < checkpointHeaderLines {
 		return nil, fmt.Errorf("%w: it is cut off", errCheckpoint)
 	}
-	count, err := parseNumber(lines[1], int64(len(lines)-headerLines))
+	count, err := parseNumber(lines[1], int64(len(lines)-checkpointHeaderLines))
 	if err != nil {
 		return nil, fmt.Errorf("%w: count line: %w", errCheckpoint, err)
 	}
-	counted, appended := lines[:headerLines+count], lines[headerLines+count:]
+	counted, appended := lines[:checkpointHeaderLines+count], lines[checkpointHeaderLines+count:]
 	limits, err := parseCheckpoint(bytes.Join(counted, []byte("\n")))
 	if err != nil {
+		return nil, err
+	}
+	if err := checkLimitTrailers(data); err != nil {
 		return nil, err
 	}
 	for _, line := range appended {
@@ -71,12 +73,38 @@ func parseLimits(data []byte) (map[protocol.TopicPartition]int64, error) {
 	return limits, nil
 }
 
+// checkLimitTrailers checks the entries of each write against its trailer. A crash can cut the last write short, or leave zeros in it.
+func checkLimitTrailers(data []byte) error {
+	entries := bytes.SplitAfterN(data, []byte("\n"), checkpointHeaderLines+1)[checkpointHeaderLines]
+	begin, end := 0, 0 // of the write that is being read
+	for line := range bytes.Lines(entries) {
+		end += len(line)
+		if !hasTrailer(line) {
+			continue
+		}
+		write := entries[begin:end]
+		begin = end
+		mayBeTorn := end == len(entries) && (!bytes.HasSuffix(write, []byte("\n")) || bytes.IndexByte(write, 0) >= 0)
+		if _, err := cutTrailer(write, nil); err != nil && !mayBeTorn {
+			return err
+		}
+	}
+	return nil
+}
+
+// formatLimits returns the lines of one write.
+func formatLimits(entries []checkpointEntry) (lines []byte) {
+	if len(entries) == 0 {
+		return nil
+	}
+	for _, e := range entries {
+		lines = appendCheckpointEntry(lines, e)
+	}
+	return appendTrailer(lines[:len(lines)-len("\n")])
+}
+
 // appendLimits durably adds entries to the file.
 func (d *directory) appendLimits(entries []checkpointEntry) (err error) {
-	var data []byte
-	for _, e := range entries {
-		data = appendCheckpointEntry(data, e)
-	}
 	f, err := d.fs.OpenFile(d.join(limitsFile), os.O_WRONLY, 0)
 	if err != nil {
 		return err
@@ -86,7 +114,7 @@ func (d *directory) appendLimits(entries []checkpointEntry) (err error) {
 	if err != nil {
 		return err
 	}
-	if _, err := f.WriteAt(data, size); err != nil {
+	if _, err := f.WriteAt(formatLimits(entries), size); err != nil {
 		return err
 	}
 	return f.Sync()
@@ -97,9 +125,7 @@ func (d *directory) writeLimits(entries []checkpointEntry) error {
 	entries = slices.DeleteFunc(slices.Clone(entries), func(e checkpointEntry) bool { return e.offset == 0 })
 	slices.SortFunc(entries, func(a, b checkpointEntry) int { return a.tp.Compare(b.tp) })
 	data := appendCheckpointHeader(nil, len(entries))
-	for _, e := range entries {
-		data = appendCheckpointEntry(data, e)
-	}
+	data = append(data, formatLimits(entries)...)
 	if err := vfs.WriteFileAtomic(d.fs, d.join(limitsFile), data); err != nil {
 		return fmt.Errorf("write %s: %w", limitsFile, storageError(err))
 	}

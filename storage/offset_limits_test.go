@@ -186,7 +186,7 @@ func TestFirstRecordsOfManyLogsCostLinearWrites(t *testing.T) {
 	for i := range int32(logs) {
 		acknowledge(t, mustCreate(t, s, tp("t", i)), 1)
 	}
-	if n, most := written.Load(), int64(3*logs*len("t 1000 10001\n")); n > most {
+	if n, most := written.Load(), int64(3*logs*len("t 1000 10001\n")+logs*trailerWordBytes); n > most {
 		t.Errorf("the limits of %d logs have taken %d bytes, want at most %d", logs, n, most)
 	}
 }

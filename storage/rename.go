@@ -69,11 +69,12 @@ func RenamePartitions(fsys vfs.FS, dir string, renames []Rename) error {
 func editCheckpoints(fsys vfs.FS, dir string, edit func(map[protocol.TopicPartition]int64)) error {
 	for _, name := range checkpointFiles {
 		path := filepath.Join(dir, name)
-		offsets, err := readCheckpoint(fsys, path)
+		content, err := readCheckpoint(fsys, path)
 		missingOrDamaged := errors.Is(err, fs.ErrNotExist) || errors.Is(err, errCheckpoint)
 		if err != nil && !missingOrDamaged {
 			return err
 		}
+		offsets := content.offsets
 		if len(offsets) == 0 { // the file is missing, damaged or empty
 			continue
 		}
@@ -81,6 +82,9 @@ func editCheckpoints(fsys vfs.FS, dir string, edit func(map[protocol.TopicPartit
 		data := appendCheckpointHeader(nil, len(offsets))
 		for _, tp := range slices.SortedFunc(maps.Keys(offsets), protocol.TopicPartition.Compare) {
 			data = appendCheckpointEntry(data, checkpointEntry{tp, offsets[tp]})
+		}
+		if content.hasChecksum() && len(offsets) > 0 {
+			data = content.serials.seal(data)
 		}
 		if err := vfs.WriteFileAtomic(fsys, path, data); err != nil {
 			return err

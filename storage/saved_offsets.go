@@ -24,8 +24,8 @@ func ReadSavedOffsets(fsys vfs.FS, dir string) (SavedOffsets, error) {
 	var all checkpointOffsets // one map for each kind of checkpoint file
 	var errs []error
 	for kind, name := range checkpointFiles {
-		offsets, err := readCheckpoint(fsys, filepath.Join(dir, name))
-		all[kind] = offsets
+		content, err := readCheckpoint(fsys, filepath.Join(dir, name))
+		all[kind] = content.offsets
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, fmt.Errorf("%s: %w", name, err))
 		}

@@ -76,8 +76,8 @@ func obsoleteOf(a, b *foundDir) *foundDir {
 
 // recoveryPoint returns the partition's recovery point, or 0 if it is unknown.
 func (f *foundDir) recoveryPoint() int64 {
-	offsets, _ := readCheckpoint(f.dir.fs, f.dir.join(recoveryPointFile))
-	return offsets[f.tp]
+	content, _ := readCheckpoint(f.dir.fs, f.dir.join(recoveryPointFile))
+	return content.offsets[f.tp]
 }
 
 // isUnfinishedCreation reports whether the disk failed while this directory was being created, so that the partition was

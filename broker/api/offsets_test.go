@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -202,7 +203,8 @@ func TestDeleteRecords(t *testing.T) {
 	if p := ask("t", 3); p.ErrorCode != 0 || p.LowWatermark != 3 {
 		t.Errorf("got %+v, want low watermark 3", p)
 	}
-	if saved, err := os.ReadFile(filepath.Join(dir, "log-start-offset-checkpoint")); string(saved) != "0\n1\nt 0 3\n" {
+	saved, err := os.ReadFile(filepath.Join(dir, "log-start-offset-checkpoint"))
+	if strings.TrimSpace(string(saved)) != "0\n1\nt 0 3" {
 		t.Errorf("the start offset was not stored before the response: checkpoint %q, error %v", saved, err)
 	}
 	if p := ask("t", 11); p.ErrorCode != kerr.OffsetOutOfRange.Code || p.LowWatermark != -1 {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -327,7 +328,8 @@ func TestDeleteRecordsWaitsForFollowers(t *testing.T) {
 			t.Errorf("low watermark %d, error %v after %v; want 3 within 2s", low, err, time.Since(began))
 		}
 		fsys, dir := ns.disk(2)
-		if saved, err := vfs.ReadFile(fsys, filepath.Join(dir, "log-start-offset-checkpoint"), 100); string(saved) != "0\n1\nt 0 3\n" {
+		saved, err := vfs.ReadFile(fsys, filepath.Join(dir, "log-start-offset-checkpoint"), 1000)
+		if strings.TrimSpace(string(saved)) != "0\n1\nt 0 3" {
 			t.Errorf("the follower reported its log start before it stored it: checkpoint %q, error %v", saved, err)
 		}
 		ns.network.setApart(1, 2, true)

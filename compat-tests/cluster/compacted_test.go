@@ -67,7 +67,7 @@ func (m *mixed) compact() {
 			}
 			var last int64
 			fmt.Sscanf(filepath.Base(slices.Max(segments)), "%d.log", &last)
-			checkpoint, _ := os.ReadFile(filepath.Join(leader.Options.Dirs[0], "cleaner-offset-checkpoint"))
+			checkpoint, _ := harness.ReadCheckpoint(filepath.Join(leader.Options.Dirs[0], "cleaner-offset-checkpoint"))
 			return last > 0 && slices.Contains(strings.Split(string(checkpoint), "\n"), fmt.Sprintf("%s 0 %d", c.topic, last))
 		})
 		m.set(c.topic, "min.cleanable.dirty.ratio", "1")

@@ -183,7 +183,7 @@ func highWatermarksFile(m *harness.Member) string {
 func (w *lastReplicaWorld) awaitCheckpoint(m *harness.Member) {
 	w.t.Helper()
 	upTo(time.Minute).Until(w.t, fmt.Sprintf("broker %d has stored the high watermark", m.ID), func() bool {
-		stored, err := os.ReadFile(highWatermarksFile(m))
+		stored, err := harness.ReadCheckpoint(highWatermarksFile(m))
 		return err == nil && strings.Contains(string(stored), fmt.Sprintf("\n%s 0 %d\n", lastReplicaTopic, w.records))
 	})
 }

@@ -264,7 +264,7 @@ func cutWithoutTrace(t *testing.T, m *harness.Member, topic string) {
 	entry := regexp.MustCompile(`(?m)^(` + regexp.QuoteMeta(topic) + ` 0) \d+$`)
 	for _, name := range []string{"replication-offset-checkpoint", "recovery-point-offset-checkpoint"} {
 		file := filepath.Join(filepath.Dir(dir), name)
-		content, err := os.ReadFile(file)
+		content, err := harness.ReadCheckpoint(file)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}

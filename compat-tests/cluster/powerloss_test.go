@@ -56,7 +56,7 @@ func TestPowerLossUnderKafka(t *testing.T) {
 	for i, p := range partitions {
 		for _, id := range p.replicas {
 			upTo(time.Minute).Until(t, fmt.Sprintf("broker %d has stored the high watermark of partition %d", id, i), func() bool {
-				stored, _ := os.ReadFile(filepath.Join(c.Member(int(id)).Options.Dirs[0], "replication-offset-checkpoint"))
+				stored, _ := harness.ReadCheckpoint(filepath.Join(c.Member(int(id)).Options.Dirs[0], "replication-offset-checkpoint"))
 				return strings.Contains(string(stored), fmt.Sprintf("\n%s %d %d\n", topic, i, records))
 			})
 		}

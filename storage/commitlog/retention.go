@@ -42,6 +42,28 @@ func (r *Retention) AdvanceStartOffset(offset int64) error {
 	return nil
 }
 
+// RestoreStartOffset gives a leader the start offset back that a damaged or older checkpoint file has lost. Otherwise it would serve
+// records again that DeleteRecords has removed. Two witnesses must agree that a record was deleted: a follower, whose start offset
+// is followerStart, and this log's leader epochs, which begin at the start offset. It reports whether the start offset has moved.
+func (r *Retention) RestoreStartOffset(followerStart int64) (moved bool) {
+	if followerStart <= r.offsets.start.Load() || !r.cfg.Load().Delete { // nearly every fetch
+		return false
+	}
+	epochs := r.metadata.epochs.all()
+	if len(epochs) == 0 {
+		return false
+	}
+	start := min(followerStart, epochs[0].offset, r.offsets.highWatermark.Load())
+	if start <= r.offsets.start.Load() {
+		return false
+	}
+	if err := r.AdvanceStartOffset(start); err != nil { // the log was closed or truncated meanwhile
+		return false
+	}
+	r.status.logger().Info("the log start offset is restored from a follower", "start", start)
+	return true
+}
+
 // advanceStart is AdvanceStartOffset without the checks for errors. The caller holds mu.
 func (r *Retention) advanceStart(offset int64) {
 	if offset <= r.offsets.start.Load() {

@@ -93,7 +93,7 @@ func TestTieredStartIsSavedBeforeADeletion(t *testing.T) {
 		c.write("last", 1)
 		c.WithinEvery(time.Millisecond, someRounds, "an object is deleted", func() bool { return len(c.objects()) < 9 })
 		c.leader.PowerOff(c.Random(1))
-		if data, err := vfs.ReadFile(c.leader.Disk, "/a/log-start-offset-checkpoint", 1000); !strings.Contains(string(data), "t 0 10\n") {
+		if data, err := vfs.ReadFile(c.leader.Disk, "/a/log-start-offset-checkpoint", 1000); !strings.Contains(string(data), "t 0 10 ") {
 			c.T.Errorf("the checkpoint has %q, error %v", data, err)
 		}
 	})

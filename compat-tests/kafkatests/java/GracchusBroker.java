@@ -225,7 +225,7 @@ final class GracchusBroker {
             Path checkpoint = Path.of(dir, "cleaner-offset-checkpoint");
             for (String line : Files.exists(checkpoint) ? Files.readAllLines(checkpoint) : List.<String>of()) {
                 if (line.startsWith(prefix)) {
-                    return Long.parseLong(line.substring(prefix.length()));
+                    return Long.parseLong(line.substring(prefix.length()).strip());
                 }
             }
         }
