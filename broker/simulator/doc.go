@@ -19,7 +19,7 @@
 //     state after a crash. Hosts on one network can also form a cluster, see [HostZooKeeper].
 //   - [New] returns a cluster for random faults. The test starts its nodes and clients, plays a schedule, and ends with
 //     [Cluster.Close] and [Cluster.Report]. TestClusterInBubble in package broker is an example. Package blackout
-//     cuts the power of such a cluster under load.
+//     cuts the power of such a cluster under load, or damages a disk.
 //
 // # Words
 //

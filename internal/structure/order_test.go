@@ -107,7 +107,7 @@ var layers = []string{
 	"zkmeta/zkproto",
 
 	"storage",
-	"storage/cleaner storage/commitlog/commitlogtest storage/remote/bucket/buckettest storage/remote/objects",
+	"storage/cleaner storage/commitlog/commitlogtest storage/damagetest storage/remote/bucket/buckettest storage/remote/objects",
 	"storage/commitlog storage/remote/bucket storage/vfs/vfstest",
 	"storage/producerstate storage/remote storage/vfs",
 

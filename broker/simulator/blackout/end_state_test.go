@@ -1,10 +1,10 @@
 package blackout
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"maps"
+	"path"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,20 +12,45 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/damagetest"
 )
 
 // endState is what the cluster has when the producers have stopped.
 type endState struct {
-	logs       []entry  // of the leaders, from their disks. Each partition's entries are in order.
-	gaps       []span   // in those logs
-	relayStart int64    // the relay has deleted the records below this offset
-	differing  []string // replicas that differ from their leaders
+	logs        []entry         // of the leaders, from their disks. Each partition's entries are in order.
+	gaps        []span          // in those logs
+	relayStart  int64           // the relay has deleted the records below this offset
+	differing   []string        // replicas that are damaged, or differ from their leaders
+	batchEpochs map[place]int32 // the leader epoch of the batch that begins at a place in those logs
 
-	visible    []entry         // what a new read_committed consumer gets
-	hasOffset  map[string]bool // the transactions whose offset is committed
-	unfinished []string        // topics and groups with an open transaction
+	visible      []entry          // what a new read_committed consumer gets
+	groupOffsets map[string]int64 // of the groups that commit only once
+	unfinished   []string         // topics and groups with an open transaction
 
 	reports
+
+	// Only runs with a damaged disk have these.
+	outOfSync   []string // partitions whose ISR is not whole
+	unhealed    []string // the damage that brokers still report
+	lookups     []lookup
+	seeks       []seek
+	falseAlarms []string // what brokers with intact disks have logged about damage
+}
+
+// lookup is the result of a search for a timestamp.
+type lookup struct {
+	timestamp int64
+	found     place
+}
+
+// seek is a fetch from the place of a visible record.
+type seek struct {
+	from  place
+	first int64 // the offset of the first record in the response, or −1
+}
+
+func newEndState() *endState {
+	return &endState{batchEpochs: map[place]int32{}, groupOffsets: map[string]int64{}}
 }
 
 // span is a range of offsets. to is the first offset after it.
@@ -49,16 +74,16 @@ type reports struct {
 
 // checkEndState records the violations that the cluster does not get rid of in time. Readers may still be catching up, and
 // a transaction may wait for its timeout.
-func (s *site) checkEndState() {
+func (s *site) checkEndState(read func(auditor *client) (*endState, error)) {
 	auditor := s.newClient("auditor")
 	defer auditor.disconnect()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(s.patience())
 	var violations []violation
 	for pause := 3 * time.Second; time.Now().Before(deadline); pause += pause / 2 {
 		time.Sleep(pause)
-		end, err := s.readEndState(auditor)
+		end, err := read(auditor)
 		if err != nil {
-			violations = []violation{{noRecovery, fmt.Sprint("the end state cannot be read: ", err)}}
+			violations = append(checkHistory(s.history), violation{noRecovery, fmt.Sprint("the end state cannot be read: ", err)})
 			continue
 		}
 		violations = check(s.history, end)
@@ -86,11 +111,11 @@ func (s *site) readEndState(auditor *client) (*endState, error) {
 		return nil, errors.New("no broker runs")
 	}
 	auditor.asks = pick(s.rnd, running...).ID
-	end := &endState{hasOffset: map[string]bool{}}
+	end := newEndState()
 	if err := end.readVisible(auditor); err != nil {
 		return nil, err
 	}
-	if err := end.readOffsets(auditor, s.history.transactionNames()); err != nil {
+	if err := end.readOffsets(auditor, s.history.groups()); err != nil {
 		return nil, err
 	}
 	var err error
@@ -102,21 +127,17 @@ func (s *site) readEndState(auditor *client) (*endState, error) {
 		if leader == nil {
 			return nil, fmt.Errorf("%v has no leader", tp)
 		}
-		s.readReplicas(end, tp, leader)
+		if err := s.readReplicas(end, tp, leader); err != nil {
+			return nil, fmt.Errorf("%v on its leader, %s: %w", tp, leader.Name(), err)
+		}
 	}
 	return end, nil
 }
 
 func (end *endState) readVisible(auditor *client) error {
 	c := newConsumer(auditor, func(e entry) { end.visible = append(end.visible, e) })
-	for {
-		before := maps.Clone(c.positions)
-		if err := c.poll(); err != nil {
-			return err
-		}
-		if maps.Equal(before, c.positions) {
-			break
-		}
+	if err := c.pollToEnd(); err != nil {
+		return err
 	}
 	for topic, isUnstable := range c.unstable {
 		if isUnstable {
@@ -132,64 +153,70 @@ func (end *endState) readOffsets(auditor *client, groups []string) error {
 		if errors.Is(err, kerr.UnstableOffsetCommit) {
 			end.unfinished = append(end.unfinished, "group "+group)
 		} else if err != nil {
-			return err
+			return fmt.Errorf("the offsets of %s: %w", group, err)
 		}
-		end.hasOffset[group] = len(offsets) > 0
+		if offset, has := offsets[plainTopic]; has {
+			end.groupOffsets[group] = offset
+		}
 	}
 	return nil
 }
 
-func (s *site) readReplicas(end *endState, tp protocol.TopicPartition, leader *simulator.Node) {
-	log := simulator.LogOf(leader.Disk, tp)
-	if stored, found := leader.Broker().Parts().Store.Log(tp); found && tp.Topic == relayTopic {
-		end.relayStart = stored.StartOffset()
+// logDir is the log directory of each node.
+const logDir = "/a"
+
+// readReplicas fails if the leader's log cannot be read.
+func (s *site) readReplicas(end *endState, tp protocol.TopicPartition, leader *simulator.Node) error {
+	log, err := s.readLog(leader, tp)
+	if err != nil {
+		return err
 	}
-	for b := range simulator.BatchesOf(log) {
+	for _, b := range log {
 		end.logs = append(end.logs, s.entriesOf(tp, b)...)
+		if b.Count() > 0 { // a gap begins at the offset of a lost batch
+			end.batchEpochs[place{tp, b.BaseOffset()}] = b.LeaderEpoch()
+		}
 		if b.Count() == 0 && b.MaxTimestamp() == record.NoTimestamp { // an empty batch of compaction has a timestamp
 			end.gaps = append(end.gaps, span{tp, b.BaseOffset(), b.NextOffset()})
 		}
+	}
+	var start int64
+	if stored, found := leader.Broker().Parts().Store.Log(tp); found && tp.Topic == relayTopic {
+		start = stored.StartOffset() // each replica deletes the finished segments at its own time
+		end.relayStart = start
+	}
+	compare := log.From(start).Compare
+	if isCompacted(tp.Topic) {
+		compare = log.CompareLatest
 	}
 	for _, n := range s.Nodes {
 		if n == leader || !n.HasProcess() {
 			continue
 		}
-		other := simulator.LogOf(n.Disk, tp)
-		if tp.Topic == relayTopic { // each replica deletes the finished segments at its own time
-			log, other = batchesFrom(log, end.relayStart), batchesFrom(other, end.relayStart)
+		other, err := s.readLog(n, tp)
+		if err == nil {
+			err = compare(other.From(start))
 		}
-		// Each replica compacts at its own time.
-		isSame := bytes.Equal(log, other) || isCompacted(tp.Topic) && maps.Equal(s.lastOfEachKey(tp, log), s.lastOfEachKey(tp, other))
-		if !isSame {
-			offset, _ := simulator.SameBatches(log, other)
-			end.differing = append(end.differing, fmt.Sprintf("%v on %s (%d bytes, the leader has %d, same up to %d)",
-				tp, n.Name(), len(other), len(log), offset))
+		if err != nil {
+			end.differing = append(end.differing, fmt.Sprintf("%v on the leader %s and on %s: %v", tp, leader.Name(), n.Name(), err))
 		}
 	}
+	return nil
 }
 
-// batchesFrom returns a log without the batches below offset.
-func batchesFrom(log []byte, offset int64) []byte {
-	for b := range simulator.BatchesOf(log) {
-		if b.NextOffset() > offset {
-			break
-		}
-		log = log[len(b):]
+// readLog returns a replica's log. That of the tiered topic includes the bucket's segments.
+func (s *site) readLog(n *simulator.Node, tp protocol.TopicPartition) (damagetest.Log, error) {
+	log, err := damagetest.ReadLog(n.Disk, path.Join(logDir, tp.String()))
+	if err != nil || tp.Topic != tieredTopic {
+		return log, err
 	}
-	return log
-}
-
-// lastOfEachKey leaves out the records of transactions, because compaction removes the aborted ones.
-func (s *site) lastOfEachKey(tp protocol.TopicPartition, log []byte) map[string]entry {
-	last := map[string]entry{}
-	for b := range simulator.BatchesOf(log) {
-		for _, e := range s.entriesOf(tp, b) {
-			if !e.transactional {
-				last[e.key] = e
-			}
+	remote := map[string][]byte{}
+	for _, key := range s.bucket.Keys() {
+		if strings.HasSuffix(key, ".log") {
+			remote[key] = s.bucket.Object(key)
 		}
 	}
-	return last
+	return log.WithRemote(remote)
 }
 
 // entriesOf returns the records or the marker of a batch.
@@ -198,7 +225,8 @@ func (s *site) entriesOf(tp protocol.TopicPartition, b record.Batch) (entries []
 		if !s.Succeeded("read a batch", err) {
 			break
 		}
-		c := content{key: string(r.Key), value: string(r.Value), transactional: b.IsTransactional() && !b.IsControl()}
+		c := content{key: string(r.Key), value: string(r.Value), timestamp: b.Timestamp(r)}
+		c.transactional = b.IsTransactional() && !b.IsControl()
 		entries = append(entries, entry{place{tp, b.Offset(r)}, c})
 	}
 	return entries

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -19,8 +20,19 @@ func (p place) String() string { return fmt.Sprintf("%v at %d", p.TopicPartition
 // content is a record or a marker. Each value that a client writes is unique.
 type content struct {
 	key, value    string
+	timestamp     int64
 	transactional bool // false for a marker
 }
+
+func newContent(key, value string) content {
+	return content{key: key, value: value, timestamp: time.Now().UnixMilli()}
+}
+
+func (c content) String() string {
+	return fmt.Sprintf("%q=%q with time %d", c.key, c.value, c.timestamp)
+}
+
+func (c content) isTombstone() bool { return c.value == "" }
 
 // entry is a record in its place.
 type entry struct {
@@ -64,6 +76,12 @@ type history struct {
 	// seen has the values that each reader has got from each topic.
 	seen         map[string]map[sighting]bool
 	transactions map[string]transaction // by name
+	// epochs has the leader epochs with which clients have got the batch that begins at a place.
+	epochs map[place][]int32
+	// malformed describes the batches with which a client could do nothing.
+	malformed map[string]bool
+	// offsets has the acknowledged offset of each group that commits only once.
+	offsets map[string]int64
 }
 
 type sighting struct{ topic, value string }
@@ -74,6 +92,9 @@ func newHistory(f fault) *history {
 		committed:    map[place][]content{},
 		seen:         map[string]map[sighting]bool{},
 		transactions: map[string]transaction{},
+		epochs:       map[place][]int32{},
+		malformed:    map[string]bool{},
+		offsets:      map[string]int64{},
 	}
 }
 
@@ -119,16 +140,40 @@ func (h *history) addSeen(reader string, e entry) {
 	h.seen[reader][sighting{e.Topic, e.value}] = true
 }
 
+func (h *history) addEpoch(p place, epoch int32) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !slices.Contains(h.epochs[p], epoch) {
+		h.epochs[p] = append(h.epochs[p], epoch)
+	}
+}
+
+func (h *history) addMalformed(text string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.malformed[text] = true
+}
+
+func (h *history) addOffset(group string, offset int64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.offsets[group] = offset
+}
+
 func (h *history) setTransaction(t transaction) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.transactions[t.name] = t
 }
 
-func (h *history) transactionNames() (names []string) {
+// groups returns the groups that commit only once: those of transactions, and those of offsets.
+func (h *history) groups() (names []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for name := range h.transactions {
+		names = append(names, name)
+	}
+	for name := range h.offsets {
 		names = append(names, name)
 	}
 	return names

@@ -89,9 +89,10 @@ func (s *site) fail() {
 }
 
 // recordCommitted adds all to the history that is below the high watermark of a leader. Clients do not see the internal topics.
-func (s *site) recordCommitted() {
+// It does not believe damaged disks.
+func (s *site) recordCommitted(damaged ...*simulator.Node) {
 	for tp, n := range s.leaders() {
-		if n == nil {
+		if n == nil || slices.Contains(damaged, n) {
 			continue
 		}
 		log, found := n.Broker().Parts().Store.Log(tp)

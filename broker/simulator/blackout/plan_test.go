@@ -15,6 +15,7 @@ const (
 	// uncleanElection stops one of three brokers early. After the power failure it returns first, and an operator elects it.
 	uncleanElection fault = "unclean election"
 	killAll         fault = "kill -9"
+	damagedDisk     fault = "damaged disk"
 )
 
 // plan has the choices that shape a run.
@@ -27,6 +28,8 @@ type plan struct {
 	rests bool
 	// queueStart is the queue's share.auto.offset.reset.
 	queueStart string
+	// damage is set only for the fault damagedDisk.
+	damage damagePlan
 }
 
 func newPlan(rnd *rand.Rand) plan {

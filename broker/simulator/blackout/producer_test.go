@@ -3,7 +3,7 @@ package blackout
 import (
 	"errors"
 	"fmt"
-	"time"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -42,7 +42,11 @@ func (c *client) produce(b batch) error {
 		builder.SetProducer(b.producer.id, b.producer.epoch, b.producer.sequences[b.topic])
 	}
 	for _, r := range b.records {
-		builder.Append(time.Now().UnixMilli(), []byte(r.key), []byte(r.value), b.headers...)
+		var value []byte
+		if !r.isTombstone() {
+			value = []byte(r.value)
+		}
+		builder.Append(r.timestamp, []byte(r.key), value, b.headers...)
 	}
 	built, err := builder.Build()
 	if err != nil {
@@ -63,6 +67,9 @@ func (c *client) produce(b batch) error {
 		return err
 	}
 	for i, r := range b.records {
+		if result.LogAppendTime != record.NoTimestamp {
+			r.timestamp = result.LogAppendTime
+		}
 		c.site.history.addAcknowledged(entry{at(b.topic, result.BaseOffset+int64(i)), r}, c.sentIn)
 	}
 	if b.producer != nil {
@@ -104,6 +111,7 @@ type producer struct {
 	topics     []string
 	idempotent bool
 	acks       int16
+	padding    int // makes each value longer by this many bytes
 
 	identity *identity // nil before the first batch
 	values   int       // how many it has made
@@ -148,7 +156,8 @@ func (p *producer) newBatch(topic string) batch {
 	b := batch{topic: topic, producer: p.identity, acks: p.acks, version: simulator.ProduceVersion}
 	for range 1 + p.rnd.IntN(3) {
 		p.values++
-		b.records = append(b.records, content{key: fmt.Sprint("key-", p.rnd.IntN(8)), value: fmt.Sprint(p.name, "-", p.values)})
+		value := fmt.Sprint(p.name, "-", p.values, strings.Repeat(".", p.padding))
+		b.records = append(b.records, newContent(fmt.Sprint("key-", p.rnd.IntN(8)), value))
 	}
 	switch {
 	case topic == relayTopic && p.rnd.IntN(4) == 0:

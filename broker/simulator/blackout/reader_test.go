@@ -2,6 +2,7 @@ package blackout
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -12,7 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// consumer reads the topics of readTopics with read_committed. Like the default of most clients, it goes to the end of a log
+// consumer reads the site's readTopics with read_committed. Like the default of most clients, it goes to the end of a log
 // if its position is out of range. It does not check leader epochs, because many clients do not.
 type consumer struct {
 	*client
@@ -30,7 +31,7 @@ func newConsumer(c *client, got func(entry)) *consumer {
 func (c *consumer) poll() error {
 	var errs []error
 	byLeader := map[int32][]string{}
-	for _, topic := range readTopics {
+	for _, topic := range c.site.readTopics {
 		leader, err := c.leader(topic)
 		if c.topics == nil {
 			return err
@@ -44,6 +45,19 @@ func (c *consumer) poll() error {
 		errs = append(errs, c.fetch(leader, byLeader[leader]))
 	}
 	return errors.Join(errs...)
+}
+
+// pollToEnd polls until it gets nothing new.
+func (c *consumer) pollToEnd() error {
+	for {
+		before := maps.Clone(c.positions)
+		if err := c.poll(); err != nil {
+			return err
+		}
+		if maps.Equal(before, c.positions) {
+			return nil
+		}
+	}
 }
 
 func (c *consumer) fetch(leader int32, topics []string) error {
@@ -69,7 +83,9 @@ func (c *consumer) fetch(leader int32, topics []string) error {
 		} else if err == nil {
 			c.take(t.Topic, p)
 		}
-		errs = append(errs, err)
+		if err != nil {
+			errs = append(errs, fmt.Errorf("%v on broker %d: %w", at(t.Topic, c.positions[t.Topic]), leader, err))
+		}
 	}
 	return errors.Join(errs...)
 }
@@ -82,7 +98,7 @@ func (c *consumer) take(topic string, p kmsg.FetchResponseTopicPartition) {
 		return int(a.FirstOffset - b.FirstOffset)
 	})
 	isAborted := map[int64]bool{} // by producer id
-	for b := range simulator.BatchesOf(p.RecordBatches) {
+	for _, b := range c.receive(topic, p.RecordBatches) {
 		for len(aborts) > 0 && aborts[0].FirstOffset <= b.LastOffset() {
 			isAborted[aborts[0].ProducerID] = true
 			aborts = aborts[1:]
@@ -100,6 +116,28 @@ func (c *consumer) take(topic string, p kmsg.FetchResponseTopicPartition) {
 	}
 }
 
+// receive returns the batches of a response. Wrong bytes are a violation, and no reason to try again: many clients check no checksums.
+func (c *client) receive(topic string, response []byte) (batches []record.Batch) {
+	for {
+		b, rest, err := record.Next(response)
+		if errors.Is(err, record.ErrTruncated) { // the last batch may be cut off
+			return batches
+		}
+		if err == nil {
+			err = b.CheckCRC()
+		}
+		if err != nil {
+			c.site.history.addMalformed(fmt.Sprintf("%s has got a batch of %s with: %v", c.name, topic, err))
+			return batches
+		}
+		if b.Count() > 0 { // a gap begins at the offset of a lost batch
+			c.site.history.addEpoch(at(topic, b.BaseOffset()), b.LeaderEpoch())
+		}
+		batches = append(batches, b)
+		response = rest
+	}
+}
+
 func isAbortMarker(b record.Batch) bool {
 	if !b.IsControl() {
 		return false
@@ -109,20 +147,26 @@ func isAbortMarker(b record.Batch) bool {
 }
 
 func (c *consumer) seekToEnd(leader int32, topic string) error {
+	const latest = -1
+	end, err := c.listOffset(leader, topic, latest)
+	if err == nil {
+		c.site.Note("%s: offset %d of %s is out of range, it goes to %d", c.name, c.positions[topic], topic, end)
+		c.positions[topic] = end
+	}
+	return err
+}
+
+func (c *client) listOffset(leader int32, topic string, timestamp int64) (int64, error) {
 	p := kmsg.NewListOffsetsRequestTopicPartition()
-	p.Timestamp = -1
+	p.Timestamp = timestamp
 	req := &kmsg.ListOffsetsRequest{ReplicaID: -1, IsolationLevel: 1}
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
-	resp, err := ask[*kmsg.ListOffsetsResponse](c.client, leader, req, 5)
+	resp, err := ask[*kmsg.ListOffsetsResponse](c, leader, req, 5)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	end := resp.Topics[0].Partitions[0]
-	if end.ErrorCode == 0 {
-		c.site.Note("%s: offset %d of %s is out of range, it goes to %d", c.name, c.positions[topic], topic, end.Offset)
-		c.positions[topic] = end.Offset
-	}
-	return kerr.ErrorForCode(end.ErrorCode)
+	found := resp.Topics[0].Partitions[0]
+	return found.Offset, kerr.ErrorForCode(found.ErrorCode)
 }
 
 // databaseReader keeps its offsets elsewhere, so it forgets nothing.
@@ -178,7 +222,7 @@ func (r *groupReader) join() error {
 	if err := kerr.ErrorForCode(synced.ErrorCode); err != nil {
 		return err
 	}
-	offsets, err := r.committedOffsets(r.name, readTopics...)
+	offsets, err := r.committedOffsets(r.name, r.site.readTopics...)
 	if err != nil {
 		return err
 	}
@@ -190,7 +234,7 @@ func (r *groupReader) join() error {
 
 func (r *groupReader) commit() error {
 	req := &kmsg.OffsetCommitRequest{Group: r.name, Generation: r.generation, MemberID: r.member, InstanceID: &r.name}
-	for _, topic := range readTopics {
+	for _, topic := range r.site.readTopics {
 		p := kmsg.NewOffsetCommitRequestTopicPartition()
 		p.Offset = r.positions[topic]
 		req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}})

@@ -14,7 +14,7 @@ type example struct {
 }
 
 func newExample() example {
-	x := example{newHistory(powerFailure), &endState{hasOffset: map[string]bool{}}}
+	x := example{newHistory(powerFailure), newEndState()}
 	x.write(plainTopic, 0, "kept")
 	x.addCommitted(entry{at(plainTopic, 1), content{value: "lost"}})
 	x.write(syncedTopic, 0, "synced")
@@ -60,7 +60,7 @@ func (x example) commit(name, topic string) {
 	x.setTransaction(transaction{id: "id", name: name, topics: topics, synced: areSynced(topics), outcome: committed})
 	x.add(entry{at(topic, 0), content{key: "0", value: name, transactional: true}})
 	x.add(entry{at(topic, 1), content{key: "1", value: name, transactional: true}})
-	x.hasOffset[name] = true
+	x.groupOffsets[name] = 0
 }
 
 // hide makes the records of a topic invisible from an offset on.
@@ -81,14 +81,35 @@ func (x example) refuse(names ...string) {
 	}
 }
 
+// none is the rule that a correct run breaks.
+const none rule = ""
+
+// ruleCase changes an example, so that it breaks exactly one rule.
+type ruleCase struct {
+	name   string
+	change func(x example)
+	want   rule
+}
+
+func runRuleCases(t *testing.T, newExample func() example, cases []ruleCase) {
+	t.Helper()
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			x := newExample()
+			c.change(x)
+			got := check(x.history, x.endState)
+			isWanted := len(got) == 1 && got[0].rule == c.want || len(got) == 0 && c.want == none
+			if !isWanted {
+				t.Errorf("got %q, want the rule %q", got, c.want)
+			}
+		})
+	}
+}
+
 func TestEachRuleCanFail(t *testing.T) {
-	const none rule = ""
 	abortedRecord := entry{at(plainTopic, 101), content{value: "aborted", transactional: true}}
-	for _, c := range []struct {
-		name   string
-		change func(x example)
-		want   rule
-	}{
+	vanished := entry{at(compactedTopic, 2), content{key: "k", value: "v"}}
+	runRuleCases(t, newExample, []ruleCase{
 		{"no change", func(example) {}, none},
 		{"a new record has a lost offset", func(x example) { x.write(plainTopic, 1, "other") }, offsetUsedTwice},
 		{"two lost records had one offset", func(x example) { x.addCommitted(entry{at(plainTopic, 1), content{value: "b"}}) }, offsetUsedTwice},
@@ -100,19 +121,19 @@ func TestEachRuleCanFail(t *testing.T) {
 		{"a retry is stored", func(x example) { x.write(plainTopic, 101, "new") }, recordTwice},
 		{"an aborted record is visible", func(x example) { x.add(abortedRecord) }, abortedSeen},
 		{"an aborted record was visible", func(x example) { x.add(abortedRecord); x.hide(plainTopic, 101) }, abortedSeen},
-		{"an aborted offset is visible", func(x example) { x.hasOffset["aborted"] = true }, abortedSeen},
+		{"an aborted offset is visible", func(x example) { x.groupOffsets["aborted"] = 0 }, abortedSeen},
 		{"a transaction is open", func(x example) { x.unfinished = []string{"topic plain"} }, transactionHangs},
 		{"the second start works", func(x example) { x.refuse("a", "b") }, none},
 		{"the second start fails", func(x example) { x.refuse("a", "b", "c") }, staysFenced},
 		{"no report", func(x example) { x.losses = nil }, lossNotReported},
 		{"a report of other offsets", func(x example) { x.losses[0].from = 2 }, lossNotReported},
-		{"a key has vanished", func(x example) { x.addCommitted(entry{at(compactedTopic, 2), content{key: "k"}}) }, lossNotReported},
+		{"a key has vanished", func(x example) { x.addCommitted(vanished) }, lossNotReported},
 		{"a false alarm", func(x example) { x.certain[0] = span{partitionOf(plainTopic), 2, 50} }, falseReport},
 		{"a transaction lacks a record", func(x example) { x.lose(idempotentTopic, 1) }, partNotReported},
-		{"a transaction lacks its offset", func(x example) { x.hasOffset["unsynced"] = false }, partNotReported},
-		{"that is reported", func(x example) { x.hasOffset["unsynced"] = false; x.reportedIDs = map[string]bool{"id": true} }, none},
-		{"a synced transaction lacks its offset", func(x example) { x.hasOffset["durable"] = false }, transactionNotWhole},
-		{"a synced commit is undone", func(x example) { x.hasOffset["durable"] = false; x.hide(otherSyncedTopic, 0) }, transactionNotWhole},
+		{"a transaction lacks its offset", func(x example) { delete(x.groupOffsets, "unsynced") }, partNotReported},
+		{"that is reported", func(x example) { delete(x.groupOffsets, "unsynced"); x.reportedIDs = map[string]bool{"id": true} }, none},
+		{"a synced transaction lacks its offset", func(x example) { delete(x.groupOffsets, "durable") }, transactionNotWhole},
+		{"a synced commit is undone", func(x example) { delete(x.groupOffsets, "durable"); x.hide(otherSyncedTopic, 0) }, transactionNotWhole},
 		{"a copy is missing", func(x example) { x.lose(targetTopic, 0) }, relayCopies},
 		{"its original too", func(x example) { x.lose(targetTopic, 0); x.lose(relayTopic, 0) }, none},
 		{"a second copy", func(x example) { x.write(targetTopic, 1, "original") }, relayCopies},
@@ -122,15 +143,50 @@ func TestEachRuleCanFail(t *testing.T) {
 		{"a synced topic loses a record", func(x example) { x.lose(syncedTopic, 0) }, needlessGap},
 		{"kill -9 makes a gap", func(x example) { x.fault = killAll }, needlessGap},
 		{"a replica differs", func(x example) { x.differing = []string{"plain-0"} }, replicasDiffer},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			x := newExample()
-			c.change(x)
-			got := check(x.history, x.endState)
-			isWanted := len(got) == 1 && got[0].rule == c.want || len(got) == 0 && c.want == none
-			if !isWanted {
-				t.Errorf("got %q, want the rule %q", got, c.want)
-			}
-		})
-	}
+	})
+}
+
+// newDamageExample returns a small run with a damaged disk that keeps all rules.
+func newDamageExample() example {
+	x := example{newHistory(damagedDisk), newEndState()}
+	x.add(entry{at(plainTopic, 0), content{key: "key", value: "early", timestamp: 10}})
+	x.add(entry{at(plainTopic, 1), content{key: "key", value: "late", timestamp: 20}})
+	x.lookups = []lookup{{timestamp: 11, found: at(plainTopic, 1)}}
+	x.addEpoch(at(plainTopic, 0), 3)
+	x.batchEpochs[at(plainTopic, 0)] = 3
+	x.write(tieredTopic, 0, "remote")
+	x.addCommitted(deletedRecord)
+	x.addCommitted(entry{at(compactedTopic, 1), content{key: deletedRecord.key}})
+	x.commit("whole", idempotentTopic)
+	x.addOffset("once", 7)
+	x.groupOffsets["once"] = 7
+	x.beginEra()
+	return x
+}
+
+var deletedRecord = entry{at(compactedTopic, 0), content{key: "gone", value: "deleted"}}
+
+func TestEachRuleOfDamageCanFail(t *testing.T) {
+	runRuleCases(t, newDamageExample, []ruleCase{
+		{"no change", func(example) {}, none},
+		{"a gap without a loss", func(x example) { x.gaps = []span{{partitionOf(plainTopic), 2, 100}} }, none},
+		{"a reported loss", func(x example) { x.lose(tieredTopic, 0) }, recordLost},
+		{"a remote record is not served", func(x example) { x.hide(tieredTopic, 0) }, recordSkipped},
+		{"a value has changed", func(x example) { x.logs[0].value = "eerly" }, offsetUsedTwice},
+		{"a key has changed", func(x example) { x.logs[0].key = "kex" }, offsetUsedTwice},
+		{"a timestamp has changed", func(x example) { x.logs[0].timestamp = 8 }, offsetUsedTwice},
+		{"a client got another offset", func(x example) { x.addSeen("group", entry{at(plainTopic, 64), x.logs[0].content}) }, recordLost},
+		{"a client got another epoch", func(x example) { x.addEpoch(at(plainTopic, 0), 7) }, wrongBytes},
+		{"an epoch has changed", func(x example) { x.batchEpochs[at(plainTopic, 0)] = 2 }, wrongBytes},
+		{"a client got a wrong checksum", func(x example) { x.addMalformed("checksum") }, wrongBytes},
+		{"a deleted key is back", func(x example) { x.add(deletedRecord) }, recordResurrected},
+		{"an offset is lost", func(x example) { delete(x.groupOffsets, "once") }, offsetLost},
+		{"an offset has changed", func(x example) { x.groupOffsets["once"] = 6 }, offsetLost},
+		{"a transaction lacks its offset", func(x example) { delete(x.groupOffsets, "whole") }, transactionNotWhole},
+		{"a search finds another record", func(x example) { x.lookups[0].found.offset = 0 }, wrongLookup},
+		{"a seek skips a record", func(x example) { x.seeks = []seek{{from: at(plainTopic, 0), first: 1}} }, recordSkipped},
+		{"a replica is out of sync", func(x example) { x.outOfSync = []string{"plain-0"} }, notInSync},
+		{"a repair hangs", func(x example) { x.unhealed = []string{"plain-0"} }, notHealed},
+		{"an intact broker reports damage", func(x example) { x.falseAlarms = []string{"a file is damaged"} }, falseAlarm},
+	})
 }

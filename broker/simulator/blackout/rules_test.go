@@ -25,6 +25,14 @@ const (
 	deadLetterMissing   rule = "dead letter missing"
 	needlessGap         rule = "needless gap or loss"
 	replicasDiffer      rule = "replicas differ"
+	wrongBytes          rule = "client got wrong bytes"
+	recordLost          rule = "record lost"
+	recordResurrected   rule = "deleted record is back"
+	offsetLost          rule = "group offset lost"
+	wrongLookup         rule = "wrong offset for a timestamp"
+	notInSync           rule = "ISR not whole"
+	notHealed           rule = "damage not healed"
+	falseAlarm          rule = "intact disk reported as damaged"
 
 	// These are checked during the run.
 	brokerPanics rule = "broker panics"
@@ -48,6 +56,7 @@ type checker struct {
 
 	stored    map[place]content
 	lastOfKey map[partitionKey]int64 // the offset of the last record with each key
+	deletedAt map[partitionKey]int64 // the offset of the last committed tombstone of each key in the compacted topic
 	missing   []entry                // committed, but not in the logs
 	found     map[rule][]string
 }
@@ -65,6 +74,7 @@ func check(h *history, end *endState) []violation {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	c := &checker{history: h, end: end, stored: map[place]content{}, lastOfKey: map[partitionKey]int64{}, found: map[rule][]string{}}
+	c.deletedAt = map[partitionKey]int64{}
 	for _, e := range end.logs {
 		c.stored[e.place] = e.content
 		c.lastOfKey[keyOf(e)] = e.offset
@@ -73,6 +83,10 @@ func check(h *history, end *endState) []violation {
 		for _, one := range contents {
 			if stored, has := c.stored[p]; !has || stored != one {
 				c.missing = append(c.missing, entry{p, one})
+			}
+			if p.Topic == compactedTopic && one.isTombstone() {
+				key := keyOf(entry{p, one})
+				c.deletedAt[key] = max(c.deletedAt[key], p.offset)
 			}
 		}
 	}
@@ -84,17 +98,29 @@ func check(h *history, end *endState) []violation {
 	c.checkTransactions()
 	c.checkProducers()
 	c.checkCopies()
+	c.checkBatches()
+	c.checkDeletedKeys()
+	c.checkGroupOffsets()
+	c.checkLookups()
+	c.checkSeeks()
 	for _, what := range end.unfinished {
 		c.fail(transactionHangs, "in %s", what)
 	}
-	for _, what := range end.differing {
-		c.fail(replicasDiffer, "%s", what)
-	}
+	c.failEach(replicasDiffer, end.differing)
+	c.failEach(notInSync, end.outOfSync)
+	c.failEach(notHealed, end.unhealed)
+	c.failEach(falseAlarm, end.falseAlarms)
 	return c.violations()
 }
 
 func (c *checker) fail(r rule, format string, args ...any) {
 	c.found[r] = append(c.found[r], fmt.Sprintf(format, args...))
+}
+
+func (c *checker) failEach(r rule, cases []string) {
+	for _, text := range cases {
+		c.fail(r, "%s", text)
+	}
 }
 
 func (c *checker) violations() (all []violation) {
@@ -113,9 +139,9 @@ func (c *checker) violations() (all []violation) {
 func (c *checker) checkOffsets() {
 	for p, contents := range c.committed {
 		if stored, has := c.stored[p]; has && stored != contents[0] {
-			c.fail(offsetUsedTwice, "%v had %q, and has %q", p, contents[0].value, stored.value)
+			c.fail(offsetUsedTwice, "%v had %v, and has %v", p, contents[0], stored)
 		} else if len(contents) > 1 {
-			c.fail(offsetUsedTwice, "%v had %q and %q", p, contents[0].value, contents[1].value)
+			c.fail(offsetUsedTwice, "%v had %v and %v", p, contents[0], contents[1])
 		}
 	}
 }
@@ -127,6 +153,9 @@ func (c *checker) wasCleaned(e entry) bool {
 	}
 	if !isCompacted(e.Topic) || anyHas(c.end.gaps, e.place) {
 		return false
+	}
+	if deletedAt, isDeleted := c.deletedAt[keyOf(e)]; isDeleted && deletedAt >= e.offset {
+		return true
 	}
 	return e.transactional || c.lastOfKey[keyOf(e)] > e.offset // a transactional record may be aborted
 }
@@ -165,7 +194,7 @@ func (c *checker) checkReaders() {
 // isMarker reports whether an entry is a control record. Its key begins with the version 0, and the keys of clients are text.
 func isMarker(e entry) bool { return strings.HasPrefix(e.key, "\x00") }
 
-// checkDuplicates checks that no retry has become a second record. A dead letter may be written twice.
+// checkDuplicates checks that no retry has become a second record. A dead letter and a tombstone may be written twice.
 func (c *checker) checkDuplicates() {
 	type record struct {
 		topic string
@@ -173,10 +202,11 @@ func (c *checker) checkDuplicates() {
 	}
 	first := map[record]place{}
 	for _, e := range c.end.logs {
-		if isInternal(e.Topic) || e.Topic == deadLetterTopic || isMarker(e) {
+		if isInternal(e.Topic) || e.Topic == deadLetterTopic || isMarker(e) || e.isTombstone() {
 			continue
 		}
 		r := record{e.Topic, e.content}
+		r.timestamp = 0 // a second copy may have another one
 		before, isSecond := first[r]
 		switch {
 		case !isSecond:
@@ -191,7 +221,13 @@ func (c *checker) checkDuplicates() {
 
 func (c *checker) checkReports() {
 	for _, e := range c.missing {
-		if !c.wasCleaned(e) && !anyHas(c.end.losses, e.place) {
+		switch {
+		case c.wasCleaned(e):
+		case c.fault == damagedDisk: // no report excuses that
+			if _, isReplaced := c.stored[e.place]; !isReplaced { // checkOffsets finds the others
+				c.fail(recordLost, "%v", e.place)
+			}
+		case !anyHas(c.end.losses, e.place):
 			c.fail(lossNotReported, "%v", e.place)
 		}
 	}
@@ -204,7 +240,8 @@ func (c *checker) checkReports() {
 
 // cannotLose reports whether a topic provably keeps all its records in this run.
 func (c *checker) cannotLose(topic string) bool {
-	if c.fault == uncleanElection {
+	// After a reboot, brokers cannot prove that a damaged log is whole. So a gap is allowed, and checkReports finds each loss.
+	if c.fault == uncleanElection || c.fault == damagedDisk {
 		return false
 	}
 	return c.fault == killAll || topic == idleTopic || areSynced([]string{topic})
@@ -232,7 +269,7 @@ func (c *checker) checkTransactions() {
 	}
 	for name, t := range c.transactions {
 		parts := visible[name]
-		if c.end.hasOffset[name] {
+		if _, has := c.end.groupOffsets[name]; has {
 			parts = append(parts, "its offset")
 		}
 		if t.outcome == aborted {
@@ -240,7 +277,8 @@ func (c *checker) checkTransactions() {
 			continue
 		}
 		isWhole := len(parts) == len(t.topics)*recordsPerTopic+1
-		mustBeWhole := t.era == c.era || c.fault == killAll || t.synced && c.fault != uncleanElection
+		losesNothing := c.fault == killAll || c.fault == damagedDisk
+		mustBeWhole := t.era == c.era || losesNothing || t.synced && c.fault != uncleanElection
 		switch {
 		case isWhole:
 		case mustBeWhole && (len(parts) > 0 || t.outcome == committed):
@@ -293,4 +331,62 @@ func (c *checker) checkCopies() {
 			c.fail(deadLetterMissing, "%s of %v", e.value, e.place)
 		}
 	}
+}
+
+// checkBatches checks the batches that clients have got. Their checksums do not cover the leader epoch.
+func (c *checker) checkBatches() {
+	c.failEach(wrongBytes, slices.Collect(maps.Keys(c.malformed)))
+	for p, epochs := range c.epochs {
+		stored, has := c.end.batchEpochs[p]
+		if len(epochs) > 1 || has && stored != epochs[0] {
+			c.fail(wrongBytes, "the batch of %v has gone out with the epochs %v, and the log has %d", p, epochs, stored)
+		}
+	}
+}
+
+func (c *checker) checkDeletedKeys() {
+	for key, deletedAt := range c.deletedAt {
+		last, has := c.lastOfKey[key]
+		if has && last < deletedAt && !c.stored[at(key.topic, last)].isTombstone() {
+			c.fail(recordResurrected, "%s was deleted at %d, and its last record is %v", key.key, deletedAt, at(key.topic, last))
+		}
+	}
+}
+
+func (c *checker) checkGroupOffsets() {
+	for group, want := range c.offsets {
+		if got, has := c.end.groupOffsets[group]; !has {
+			c.fail(offsetLost, "%s has committed %d, and has none", group, want)
+		} else if got != want {
+			c.fail(offsetLost, "%s has committed %d, and has %d", group, want, got)
+		}
+	}
+}
+
+// checkLookups checks that each search has found the first record with its timestamp or a later one.
+func (c *checker) checkLookups() {
+	for _, l := range c.end.lookups {
+		i := slices.IndexFunc(c.end.logs, func(e entry) bool { return e.TopicPartition == l.found.TopicPartition && e.timestamp >= l.timestamp })
+		if i >= 0 && c.end.logs[i].place != l.found {
+			c.fail(wrongLookup, "%d leads to %v, and not to %d", l.timestamp, l.found, c.end.logs[i].offset)
+		}
+	}
+}
+
+func (c *checker) checkSeeks() {
+	for _, s := range c.end.seeks {
+		if s.first != s.from.offset {
+			c.fail(recordSkipped, "a consumer that starts in %v gets %d first", s.from, s.first)
+		}
+	}
+}
+
+// checkHistory returns the violations that need no end state.
+func checkHistory(h *history) []violation {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	c := &checker{history: h, end: newEndState(), found: map[rule][]string{}}
+	c.checkOffsets()
+	c.checkBatches()
+	return c.violations()
 }

@@ -13,11 +13,14 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/internal/testkit/smallcluster"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 )
 
 func TestBlackout(t *testing.T) {
 	simulator.EachSeed(t, 4, 16, func(t *testing.T, seed uint64, logger *slog.Logger) {
-		s := newSite(t, seed, logger)
+		rnd := rand.New(rand.NewPCG(seed, 1))
+		p := newPlan(rnd)
+		s := newSite(t, simulator.Config{Seed: seed, Logger: logger, Properties: properties(p.brokers)}, p, rnd)
 		s.run()
 		s.stop(slices.Concat(s.writers, s.readers))
 		s.Close()
@@ -37,28 +40,34 @@ const (
 // site is a cluster with its clients. Only the goroutine of the test changes it.
 type site struct {
 	*simulator.Cluster
-	plan     plan
-	rnd      *rand.Rand
-	history  *history
-	tripwire *tripwire
+	plan       plan
+	rnd        *rand.Rand
+	history    *history
+	tripwire   *tripwire
+	bucket     *buckettest.Server // nil without tiered storage
+	readTopics []string           // the topics that consumers read
 
 	writers, readers []*client
 	gone             *client // a transactional producer that never returns, or nil
 }
 
-func newSite(t *testing.T, seed uint64, logger *slog.Logger) *site {
-	rnd := rand.New(rand.NewPCG(seed, 1))
-	p := newPlan(rnd)
-	s := &site{plan: p, rnd: rnd, history: newHistory(p.fault), tripwire: newTripwire()}
-	logger = slog.New(slog.NewMultiHandler(logger.Handler(), panicWatcher{s}))
-	s.Cluster = simulator.New(t, simulator.Config{
-		Brokers: p.brokers, Seed: seed, Logger: logger, Properties: properties(p.brokers), Embedded: p.brokers == 1,
-	})
-	for _, n := range s.Nodes {
-		n.BeforeCall = s.tripwire.beforeCall
-	}
+// newSite takes the brokers from the plan, and the rest of the cluster from cfg.
+func newSite(t *testing.T, cfg simulator.Config, p plan, rnd *rand.Rand) *site {
+	s := &site{plan: p, rnd: rnd, history: newHistory(p.fault), tripwire: newTripwire(), readTopics: localReadTopics}
+	cfg.Brokers = p.brokers
+	cfg.Embedded = p.brokers == 1
+	cfg.Logger = slog.New(slog.NewMultiHandler(cfg.Logger.Handler(), panicWatcher{s}))
+	s.Cluster = simulator.New(t, cfg)
 	s.Note("plan: %+v", p)
 	return s
+}
+
+// patience is shorter with a damaged disk, because no election waits for a broker.
+func (s *site) patience() time.Duration {
+	if s.plan.fault == damagedDisk {
+		return patience / 2
+	}
+	return patience
 }
 
 func properties(brokers int) map[string]string {
@@ -81,6 +90,9 @@ func properties(brokers int) map[string]string {
 
 // run ends early if a step records a violation.
 func (s *site) run() {
+	for _, n := range s.Nodes {
+		n.BeforeCall = s.tripwire.beforeCall
+	}
 	if !s.prepare() || !s.startClients() {
 		return
 	}
@@ -89,7 +101,7 @@ func (s *site) run() {
 	}
 	s.awaitProgress(slices.Concat(s.writers, s.readers)) // the end state shows why a client makes none
 	s.stop(s.writers)
-	s.checkEndState()
+	s.checkEndState(s.readEndState)
 }
 
 func (s *site) prepare() bool {
@@ -117,17 +129,13 @@ func (s *site) prepare() bool {
 
 // startClients returns when each client has made progress.
 func (s *site) startClients() bool {
-	start := func(list *[]*client, c *client, app application, interval time.Duration) {
-		*list = append(*list, c)
-		s.Go(func() { c.run(app, interval) })
-	}
 	// A queue that begins at the end of its topic must be there before the first job.
 	w := &worker{client: s.newClient(queueName)}
-	start(&s.readers, w.client, w, 1500*time.Millisecond)
+	s.start(&s.readers, w.client, w, 1500*time.Millisecond)
 	database := databaseReader{s.newReader("database")}
-	start(&s.readers, database.client, database, 2*time.Second)
+	s.start(&s.readers, database.client, database, 2*time.Second)
 	group := &groupReader{consumer: s.newReader("group")}
-	start(&s.readers, group.client, group, 2*time.Second)
+	s.start(&s.readers, group.client, group, 2*time.Second)
 	if !s.awaitProgress(s.readers) {
 		return false
 	}
@@ -141,7 +149,7 @@ func (s *site) startClients() bool {
 		{client: s.newClient("sender"), topics: []string{relayTopic}, acks: -1},
 		{client: s.newClient("idempotent"), topics: []string{idempotentTopic, syncedTopic, jobsTopic}, acks: -1, idempotent: true},
 	} {
-		start(&s.writers, p.client, p, 2*time.Second)
+		s.start(&s.writers, p.client, p, 2*time.Second)
 	}
 
 	synced := []string{syncedTopic, otherSyncedTopic}
@@ -150,12 +158,18 @@ func (s *site) startClients() bool {
 	for i, topics := range [][]string{synced, unsynced, pick(s.rnd, synced, unsynced, mixed, mixed)} {
 		p := &txnProducer{topics: topics, version2: s.rnd.IntN(2) == 0}
 		p.client = s.newClient(fmt.Sprintf("txn%c-v%d", 'A'+i, p.version(1, 2)))
-		start(&s.writers, p.client, p, 2*time.Second)
-		if s.rnd.IntN(10) == 0 {
+		s.start(&s.writers, p.client, p, 2*time.Second)
+		if s.rnd.IntN(10) == 0 && s.plan.fault != damagedDisk {
 			s.gone = p.client
 		}
 	}
 	return s.awaitProgress(s.writers)
+}
+
+// start runs a client, and adds it to the writers or the readers.
+func (s *site) start(list *[]*client, c *client, app application, interval time.Duration) {
+	*list = append(*list, c)
+	s.Go(func() { c.run(app, interval) })
 }
 
 func (s *site) newReader(name string) *consumer {
@@ -169,7 +183,7 @@ func (s *site) awaitProgress(clients []*client) bool {
 		isGone := c == s.gone && era > 0
 		return !isGone && c.progressIn.Load() < int64(era)
 	}
-	if poll.Within(patience).Every(250 * time.Millisecond).Reaches(func() bool { return !slices.ContainsFunc(clients, isStuck) }) {
+	if poll.Within(s.patience()).Every(250 * time.Millisecond).Reaches(func() bool { return !slices.ContainsFunc(clients, isStuck) }) {
 		return true
 	}
 	for _, c := range clients {

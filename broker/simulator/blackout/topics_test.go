@@ -2,6 +2,7 @@ package blackout
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -26,29 +27,42 @@ const (
 	targetTopic      = "target"
 	jobsTopic        = "jobs"
 	deadLetterTopic  = "dlq.jobs"
+	tieredTopic      = "tiered" // only a site with a bucket has it
 )
 
 // idleProducer is the only client that writes to the idle topic. Its values begin with this name.
 const idleProducer = "once"
 
 // readTopics are the topics that consumers read. The others have the queue and the relay as their readers.
-var readTopics = []string{plainTopic, idempotentTopic, syncedTopic, otherSyncedTopic, compactedTopic, idleTopic, targetTopic, deadLetterTopic}
+var (
+	localReadTopics = []string{
+		plainTopic, idempotentTopic, syncedTopic, otherSyncedTopic, compactedTopic, idleTopic, targetTopic, deadLetterTopic,
+	}
+	readTopics = append(slices.Clip(localReadTopics), tieredTopic)
+)
 
 // The relay needs a topic for failed copies. There are none, so the idle topic will do.
 var topicSettings = map[string]map[string]string{
 	syncedTopic:      {"flush.messages": "1"},
 	otherSyncedTopic: {"flush.messages": "1"},
 	compactedTopic:   {"cleanup.policy": "compact", "segment.bytes": "600", "min.cleanable.dirty.ratio": "0.01"},
-	relayTopic:       {relayconfig.Enable: "true", relayconfig.RoutePrefix + targetTopic: "#", relayconfig.FailedTopic: idleTopic},
-	deadLetterTopic:  {groupconfig.TopicEnable: "true"},
+	relayTopic: {
+		relayconfig.Enable: "true", relayconfig.RoutePrefix + targetTopic: "#", relayconfig.FailedTopic: idleTopic,
+		"segment.bytes": fmt.Sprint(relayconfig.MinSegmentBytes),
+	},
+	deadLetterTopic: {groupconfig.TopicEnable: "true"},
+	tieredTopic:     {"remote.storage.enable": "true", "segment.bytes": "1000", "retention.ms": "-1", "local.retention.ms": "6000"},
 }
 
 func areSynced(topics []string) bool {
 	return !slices.ContainsFunc(topics, func(topic string) bool { return topicSettings[topic]["flush.messages"] != "1" })
 }
 
-func isInternal(topic string) bool  { return strings.HasPrefix(topic, "__") }
-func isCompacted(topic string) bool { return topic == compactedTopic || isInternal(topic) }
+func isInternal(topic string) bool { return strings.HasPrefix(topic, "__") }
+
+func isCompacted(topic string) bool {
+	return topic == compactedTopic || isInternal(topic) && topic != "__remote_log_metadata"
+}
 
 func partitionOf(topic string) protocol.TopicPartition { return protocol.TopicPartition{Topic: topic} }
 func at(topic string, offset int64) place              { return place{partitionOf(topic), offset} }
@@ -57,12 +71,20 @@ func at(topic string, offset int64) place              { return place{partitionO
 func (s *site) createTopics() error {
 	w := s.NewWire()
 	defer w.Close()
-	for _, topic := range slices.Concat(readTopics, []string{jobsTopic, relayTopic}) {
+	for _, topic := range slices.Concat(s.readTopics, []string{jobsTopic, relayTopic}) {
 		var replicas []int32
 		for _, i := range s.rnd.Perm(len(s.Nodes)) {
 			replicas = append(replicas, s.Nodes[i].ID)
 		}
-		if err := simulator.CreateAssignedTopic(w, topic, [][]int32{replicas}, topicSettings[topic]); err != nil {
+		if i := slices.Index(replicas, s.plan.damage.victim); i > 0 && s.rnd.IntN(2) == 0 { // a damaged leader is the harder case
+			replicas[0], replicas[i] = replicas[i], replicas[0]
+		}
+		settings := topicSettings[topic]
+		if topic == compactedTopic && s.plan.damage.dropsTombstones {
+			settings = maps.Clone(settings)
+			settings["delete.retention.ms"] = "4000"
+		}
+		if err := simulator.CreateAssignedTopic(w, topic, [][]int32{replicas}, settings); err != nil {
 			return fmt.Errorf("topic %s: %w", topic, err)
 		}
 	}
@@ -76,9 +98,13 @@ func (s *site) configureQueue() error {
 		{Name: groupconfig.DeadLetterTopic, Value: kmsg.StringPtr(deadLetterTopic)},
 		{Name: groupconfig.CopyRecord, Value: kmsg.StringPtr("true")},
 	}
+	return s.configure(queue)
+}
+
+func (s *site) configure(resources ...kmsg.IncrementalAlterConfigsRequestResource) error {
 	w := s.NewWire()
 	defer w.Close()
-	resp, err := w.Ask(1, &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{queue}}, 1, requestTimeout)
+	resp, err := w.Ask(1, &kmsg.IncrementalAlterConfigsRequest{Resources: resources}, 1, requestTimeout)
 	if err != nil {
 		return err
 	}

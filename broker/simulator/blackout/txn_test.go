@@ -106,7 +106,9 @@ func (p *txnProducer) write(topic, value string) error {
 	}
 	b := batch{topic: topic, producer: p.identity, transactionalID: &p.name, acks: -1, version: p.version(simulator.ProduceVersion, 12)}
 	for i := range recordsPerTopic {
-		b.records = append(b.records, content{key: fmt.Sprint(i), value: value, transactional: true})
+		r := newContent(fmt.Sprint(i), value)
+		r.transactional = true
+		b.records = append(b.records, r)
 	}
 	return p.try("Produce to "+topic, func() error { return p.produce(b) })
 }

@@ -124,7 +124,7 @@ func (w *worker) fetch() error {
 // work runs the acquired jobs, and prepares their acknowledgements.
 func (w *worker) work(p kmsg.ShareFetchResponseTopicPartition) {
 	var jobs []entry
-	for b := range simulator.BatchesOf(p.Records) {
+	for _, b := range w.receive(jobsTopic, p.Records) {
 		jobs = append(jobs, w.site.entriesOf(partitionOf(jobsTopic), b)...)
 	}
 	acknowledge := func(first, last int64, as int8) {

@@ -11,14 +11,22 @@ import (
 // delay. Each file has its own rhythm: it was last written at a random moment within that time. So a later [Mem.Crash] can take more
 // from one file than from another.
 func (m *Mem) WriteBackOld(rng *rand.Rand, delay time.Duration) {
+	oldest := time.Now().Add(-delay)
+	m.writeBackUpTo(oldest, func() time.Time { return oldest.Add(time.Duration(rng.Int64N(int64(delay)))) })
+}
+
+// WriteBackAll makes everything durable, like the command sync.
+func (m *Mem) WriteBackAll() { m.writeBackUpTo(time.Now(), time.Now) }
+
+// writeBackUpTo makes the changes of names up to oldest durable. upTo returns that time for the content of each file.
+func (m *Mem) writeBackUpTo(oldest time.Time, upTo func() time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	oldest := time.Now().Add(-delay)
 	for len(m.pending) > 0 && !m.pending[0].at.After(oldest) {
 		m.pending[0].apply(func(n *memNode) map[string]*memNode { return n.disk })
 		m.pending = m.pending[1:]
 	}
-	m.root.writeBack(func() time.Time { return oldest.Add(time.Duration(rng.Int64N(int64(delay)))) })
+	m.root.writeBack(upTo)
 }
 
 // writeBack makes the old changes of a file durable, or those of all files below a directory. upTo is called for each file.

@@ -1,0 +1,57 @@
+package damagetest
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path"
+)
+
+// Damage is one change of a log directory.
+type Damage struct {
+	// Path is the file or directory, within the log directory.
+	Path string
+	what string
+	// from is the first offset of the batches that are hit, and to the first offset after them. They are equal if none is known.
+	from, to int64
+	apply    func() error
+}
+
+// Apply does the damage. The directory must not have changed since the choice.
+func (d Damage) Apply() error { return d.apply() }
+
+func (d Damage) String() string {
+	if d.from == d.to {
+		return fmt.Sprintf("%s: %s", d.Path, d.what)
+	}
+	return fmt.Sprintf("%s: %s, offsets %d to %d", d.Path, d.what, d.from, d.to-1)
+}
+
+func (d Damage) overlaps(other Damage) bool { return d.from < other.to && other.from < d.to }
+
+// overwrite changes a file in place, so that a broker that has it open sees the change. Like a bad disk, it keeps the file's time.
+func (t Target) overwrite(name string, position int, data []byte, size int) error {
+	name = path.Join(t.Dir, name)
+	before, err := t.FS.Stat(name)
+	if err != nil {
+		return err
+	}
+	f, err := t.FS.OpenFile(name, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(data, int64(position))
+	if err == nil && size != keepSize {
+		err = f.Truncate(int64(size))
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	return t.FS.SetModTime(name, before.ModTime())
+}
+
+// keepSize tells overwrite not to truncate the file.
+const keepSize = -1
