@@ -39,6 +39,8 @@ func (p *parts) openDirectories(context.Context) (err error) {
 		Workers:     p.sizes.LogWorkers(),
 		FileID:      p.env.FileID,
 		Compaction:  func() config.Cleaner { return p.sizes.Cleaner(p.settings.Broker().Cleaner) },
+		Scrub:       func() config.Scrub { return p.settings.Broker().Scrub },
+		Producers:   &p.producers,
 	}, p.env.FS, files, p.levels.Logger(storageLogger))
 	if err != nil {
 		return err
@@ -126,6 +128,7 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 	}
 	p.replicas.Subscribe(p.configs.RoleChanged)
 	p.configs.OnTieringChange(p.applyTieringChange)
+	p.configs.OnBrokerChange(p.store.Scrubber.ApplySettings)
 	if err := p.store.Start(ctx); err != nil {
 		return err
 	}

@@ -24,6 +24,7 @@ type Broker struct {
 	ZooKeeper     ZooKeeper
 	Storage       Storage
 	Cleaner       Cleaner
+	Scrub         Scrub
 	Topics        Topics
 	Leaders       Leaders
 	Fetch         Fetch
@@ -137,6 +138,12 @@ type Storage struct {
 	// MaxOpenFiles (gracchus.log.max.open.files) limits the open files of logs. 0 means a share of
 	// the process's limit.
 	MaxOpenFiles int
+}
+
+// Scrub has the settings of the scrubber, which reads all logs to find damage. They apply to each log directory.
+type Scrub struct {
+	Period            time.Duration // gracchus.log.scrub.period.ms
+	MaxBytesPerSecond int64         // gracchus.log.scrub.max.bytes.per.second; 0 switches the scrubber off
 }
 
 // Cleaner has the settings of log compaction. All threads together share the memory and the rate.

@@ -92,6 +92,7 @@ func newBroker(v values, given map[string]string, java JVM) *Broker {
 		FailoverTimeout: v.millis("gracchus.failover.timeout.ms"),
 		Storage:         storageOf(v),
 		Cleaner:         cleanerOf(v, given),
+		Scrub:           scrubOf(v),
 		Topics:          topicsOf(v),
 		Leaders:         leadersOf(v, given),
 		Fetch:           fetchOf(v, given),
@@ -194,6 +195,10 @@ func storageOf(v values) Storage {
 		StallTimeout:               v.millis("gracchus.log.dir.stall.timeout.ms"),
 		MaxOpenFiles:               int(v.int32("gracchus.log.max.open.files")),
 	}
+}
+
+func scrubOf(v values) Scrub {
+	return Scrub{Period: v.millis("gracchus.log.scrub.period.ms"), MaxBytesPerSecond: v.int64("gracchus.log.scrub.max.bytes.per.second")}
 }
 
 func cleanerOf(v values, given map[string]string) Cleaner {

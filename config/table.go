@@ -42,6 +42,11 @@ var ownProperties = []property{
 	{name: "gracchus.log.dir.stall.timeout.ms", kind: kindLong, value: "30000", valid: atLeast(0), own: true,
 		doc: "If a log directory completes no write for this many milliseconds, other in-sync replicas lead its " +
 			"partitions until it completes writes again. With 0 the partitions keep their leaders."},
+	{name: "gracchus.log.scrub.period.ms", kind: kindLong, value: "259200000", valid: atLeast(1000), mode: clusterWide, own: true,
+		doc: "The scrubber reads all logs of each log directory once in this many milliseconds, to find damage."},
+	{name: "gracchus.log.scrub.max.bytes.per.second", kind: kindLong, value: "67108864", valid: orAtLeast{special: 0, least: 65536},
+		mode: clusterWide, own: true,
+		doc: "The scrubber reads at most this many bytes a second from each log directory. 0 switches it off."},
 	{name: "gracchus.cluster.name", kind: kindString, value: "", mode: clusterWide, own: true,
 		doc: "The console shows this name of the cluster on every page, also before a login. " +
 			"Empty means that it shows the broker's advertised address."},

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 )
 
 // Config holds the settings of a Store.
@@ -31,6 +32,11 @@ type Config struct {
 	// can change. nil disables compaction.
 	Compaction func() config.Cleaner
 
+	// Scrub returns the settings of the scrubber. After a change, call Scrubber.ApplySettings. nil switches the scrubber off.
+	Scrub func() config.Scrub
+	// Producers tells the scrubber when to give way. Optional.
+	Producers *pacing.Producers
+
 	// FileID returns an id for a file. The id changes when the host reboots. So it distinguishes a crash of the process from one of
 	// the host, which can lose unsynced records (see Doubts). Without FileID, or after an error, every crash counts as a reboot.
 	FileID func(path string) (string, error)
@@ -51,6 +57,9 @@ const defaultDeleteDelay = time.Minute
 func (c *Config) setDefaults() {
 	if c.ProducerExpiration == nil {
 		c.ProducerExpiration = func() time.Duration { return 0 }
+	}
+	if c.Scrub == nil {
+		c.Scrub = func() config.Scrub { return config.Scrub{} }
 	}
 	if c.FileDeleteDelay == nil {
 		c.FileDeleteDelay = func() time.Duration { return defaultDeleteDelay }

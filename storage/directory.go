@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -64,6 +65,11 @@ type directory struct {
 	removals    removals   // deleted partitions whose files still exist
 	aside       asideFiles // files in which the committed records that truncations have removed are saved for the operator
 
+	damageHistory damageHistory
+	damageLines   loglimit.Limit
+	scrubJobs     scrubJobs
+	scrubFile     scrubFile // stores damageHistory and scrubJobs
+
 	urgentSaveRequest chan struct{} // asks for an update of the doubts file and the high watermarks after urgentDelay
 	checkpointRequest chan struct{} // asks for an update of all checkpoints after checkpointDelay
 	flushRequest      chan struct{} // asks the flusher to check flush.ms of all logs again
@@ -90,6 +96,7 @@ func newDirectory(path string, fsys vfs.FS, reserve int64, failed chan<- *direct
 		stale:   map[protocol.TopicPartition]bool{},
 	}
 	d.aside.dir = d
+	d.scrubFile = scrubFile{dir: d, request: make(chan struct{}, 1)}
 	return d
 }
 

@@ -35,6 +35,7 @@ func (d *directory) prepare() error {
 		d.fail(err)
 		return nil
 	}
+	d.scrubFile.load() // before any other file is checked, because it has the history of damage
 	d.space.readReserve()
 	if err := d.aside.load(); err != nil { // lists the directory to find the files with saved records
 		d.fail(fmt.Errorf("list: %w", err))

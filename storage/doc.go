@@ -13,6 +13,7 @@
 //	replication-offset-checkpoint     per log: the offset below which its records are known to be committed
 //	cleaner-offset-checkpoint         per compacted log: where the next compaction begins
 //	gracchus-reserve                  space for small files when the disk is full
+//	gracchus-scrub.json               the place of the [Scrubber], and the history of [Damage]
 //	gracchus-log-doubts.json          the logs that may have lost records, see [Doubts]
 //	gracchus-offset-limits            per log that is being written: no acknowledged offset reaches this one, see commitlog.Limit
 //	gracchus-aside.orders-0.….log     committed records that a truncation has removed, see [AsideFile]

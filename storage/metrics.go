@@ -45,6 +45,7 @@ func (s *Store) WriteMetrics(w *metrics.Writer) {
 	for _, d := range s.Directories {
 		w.Int(d.aside.size(), "logDirectory", d.path)
 	}
+	s.writeDamage(w)
 	s.writeCleaner(w)
 }
 

@@ -23,6 +23,8 @@ type partitionLog struct {
 
 	inUse atomic.Bool // the store's table of partitions has this log as the current one for tp
 
+	scrubbedAtMS atomic.Int64 // when the scrubber last reached the end of the log, in Unix milliseconds; 0 if it has not yet
+
 	// Only the flusher of dir, which syncs logs in the background, uses these.
 	inFlusherList           bool      // the log is in the flusher's list of logs to look after
 	unsyncedSince           time.Time // the time of the oldest unsynced append, or earlier; zero if everything is synced

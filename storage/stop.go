@@ -28,6 +28,7 @@ func (s *Store) Stop(ctx context.Context) error {
 		s.cancel()
 	}
 	s.running.Wait()
+	s.Scrubber.wait()
 	stalled, stopWatching := s.Directories.watchStalled(s.stopStallTimeout)
 	defer stopWatching()
 	errs := []error{s.stopCleaner(ctx, stalled)}

@@ -35,6 +35,7 @@ type Store struct {
 	Monitor     Monitor     // handles directories that fail or hang
 	Doubts      Doubts      // knows which logs may have lost records
 	Damage      Damage      // knows which logs are damaged
+	Scrubber    Scrubber    // looks for damage in the background
 	table       *logTable   // the open logs
 	opener      logOpener
 	cleaner     *cleaner.Cleaner // retention and compaction
@@ -83,7 +84,8 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 	s.opener = logOpener{cfg: &s.cfg, files: files}
 	s.Placement = Placement{dirs: dirs, table: table, preferred: map[protocol.TopicPartition]string{}}
 	s.Doubts = Doubts{dirs: dirs}
-	s.Damage = Damage{table: table}
+	s.Damage = Damage{dirs: dirs, table: table}
+	s.Scrubber.init(dirs, &s.cfg)
 	for _, d := range dirs {
 		d.limits.doubts = &s.Doubts
 		d.damage = &s.Damage
@@ -158,7 +160,7 @@ func (s *Store) SetTopicConfig(topic string, cfg *config.Topic) {
 }
 
 // Start starts the periodic work of all directories: checkpoints, removal of deleted files,
-// fsync by time, retention and compaction. It returns at once.
+// fsync by time, retention, compaction and the scrubber. It returns at once.
 func (s *Store) Start(ctx context.Context) error {
 	errStarted := errors.New("storage: started twice, or after Stop")
 	if s.table.stopped.Load() {
@@ -177,6 +179,7 @@ func (s *Store) Start(ctx context.Context) error {
 		d.running.Go(func() { s.newFlusher(d).run(background) })
 		d.running.Go(func() { d.limits.run(background) })
 	}
+	s.Scrubber.start(background)
 	return s.cleaner.Start(ctx)
 }
 

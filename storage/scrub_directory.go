@@ -1,0 +1,184 @@
+package storage
+
+import (
+	"context"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+)
+
+const (
+	// scrubInitialDelay keeps the pass away from a start, at which the disk is busy with recovery and with followers that catch up.
+	scrubInitialDelay = 10 * time.Minute
+	// minScrubRate, in bytes a second, lets a small directory finish early. It then rests until the period is over.
+	minScrubRate = 1 << 20
+	// minScrubCost is how many bytes a step counts at least. Opening the files of a tiny log costs about as much as reading these.
+	minScrubCost = 256 << 10
+	// scrubUpkeepInterval is how often a running job saves its place, and the pass adapts its rate to the size of the logs.
+	scrubUpkeepInterval = 5 * time.Minute
+	// scrubRetryDelay is the wait after an error, and while the disk hangs.
+	scrubRetryDelay = 5 * time.Second
+
+	untilWoken = time.Duration(math.MaxInt64)
+)
+
+// scrubRule returns the steps and pauses for a rate in bytes a second. While producers are active, the steps are smaller, and the
+// scrubber leaves the disk to them for at least half of the time, whatever the rate.
+func scrubRule(rate int64, hasProducers bool) *pacing.Rule {
+	if hasProducers {
+		return &pacing.Rule{StepBytes: 512 << 10, MaxRate: rate, MaxPause: time.Second}
+	}
+	return &pacing.Rule{StepBytes: 1 << 20, MaxRate: rate, MaxPause: time.Millisecond}
+}
+
+// passRate returns the bytes a second with which a pass through these bytes takes half of the period. The other half is the margin
+// for pauses, requests, restarts and growth.
+func passRate(bytes int64, settings config.Scrub) int64 {
+	needed := float64(bytes) / (settings.Period / 2).Seconds()
+	return int64(min(max(needed, minScrubRate), float64(min(settings.MaxBytesPerSecond, math.MaxInt64/2))))
+}
+
+// directoryScrubber is the scrubber of one log directory. It only reads. The directory's scrubFile does its writes.
+type directoryScrubber struct {
+	dir       *directory
+	settings  func() config.Scrub
+	producers *pacing.Producers
+	wake      chan struct{} // ends a pause, because there is a request or a new setting
+	readBytes atomic.Int64  // for the metrics
+
+	// These belong to the goroutine that calls run.
+	started       time.Time
+	suspects      []replicastatus.Damage // was open before the broker's start, and is checked again first
+	pass, request *scrubWalk             // nil if there is none
+	pacer         pacing.Pacer
+	passCost      int64 // the bytes of all logs, each with at least minScrubCost
+	lastUpkeep    time.Time
+}
+
+// run works until ctx ends or the directory fails.
+func (s *directoryScrubber) run(ctx context.Context) {
+	s.started = time.Now()
+	timer := time.NewTimer(untilWoken)
+	defer timer.Stop()
+	for ctx.Err() == nil && s.dir.online() {
+		pause := s.work()
+		if pause <= 0 {
+			continue
+		}
+		timer.Reset(pause)
+		select {
+		case <-ctx.Done():
+		case <-s.wake:
+		case <-timer.C:
+		}
+	}
+}
+
+// work does at most one step, and returns the pause after it.
+func (s *directoryScrubber) work() (pause time.Duration) {
+	settings := s.settings()
+	if !isOn(settings) {
+		return untilWoken
+	}
+	if len(s.suspects) > 0 {
+		return s.paced(settings.MaxBytesPerSecond, s.checkSuspect)
+	}
+	if job := s.dir.scrubJobs.runningRequest(); job != nil {
+		if s.request == nil || s.request.job != job {
+			s.request = newScrubWalk(s.dir, job)
+		}
+		return s.advance(&s.request, settings.MaxBytesPerSecond)
+	}
+	if s.pass == nil {
+		if untilDue := s.openPass(settings.Period); untilDue > 0 {
+			return untilDue
+		}
+	}
+	return s.advance(&s.pass, passRate(s.passCost, settings))
+}
+
+// openPass begins or continues the pass. If it is too early for that, it returns how long to wait.
+func (s *directoryScrubber) openPass(period time.Duration) (untilDue time.Duration) {
+	job, untilDue := s.dir.scrubJobs.runningPass(period)
+	untilDue = max(untilDue, min(scrubInitialDelay, period)-time.Since(s.started))
+	if untilDue > 0 {
+		return untilDue
+	}
+	if job == nil {
+		job = s.dir.scrubJobs.beginPass(s.dir.newScrub(""))
+	}
+	s.pass = newScrubWalk(s.dir, job)
+	s.upkeep()
+	return 0
+}
+
+// upkeep saves the place, and measures the logs.
+func (s *directoryScrubber) upkeep() {
+	s.lastUpkeep = time.Now()
+	s.dir.scrubFile.saveSoon()
+	s.passCost = 0
+	for _, pl := range s.dir.table.logsIn(s.dir) {
+		s.passCost += max(pl.log.Size(), minScrubCost)
+	}
+}
+
+// advance does a step of a walk, and sets the walk to nil at its end.
+func (s *directoryScrubber) advance(walk **scrubWalk, rate int64) (pause time.Duration) {
+	w := *walk
+	pause = s.paced(rate, w.step)
+	if !w.state.Runs() {
+		*walk = nil
+		s.logEnd(w.state.Scrub)
+		s.dir.scrubFile.saveSoon()
+	} else if time.Since(s.lastUpkeep) >= scrubUpkeepInterval {
+		s.upkeep()
+	}
+	return pause
+}
+
+// paced runs a step, unless the disk hangs, and returns the pause after it.
+func (s *directoryScrubber) paced(rate int64, step func(maxBytes int) (int64, error)) (pause time.Duration) {
+	if s.dir.Hangs() {
+		return scrubRetryDelay
+	}
+	rule := scrubRule(rate, s.producers.Active())
+	begun := time.Now()
+	bytes, err := step(rule.StepBytes)
+	if err != nil { // the job reports it if it lasts
+		return scrubRetryDelay
+	}
+	s.readBytes.Add(bytes)
+	s.pacer.Add(pacing.Work{Bytes: int(max(bytes, minScrubCost)), Took: time.Since(begun)})
+	pause, _ = s.pacer.Next(rule)
+	return pause
+}
+
+// checkSuspect checks one place that was damaged before the broker's start, so that the log knows of it again.
+func (s *directoryScrubber) checkSuspect(maxBytes int) (int64, error) {
+	suspect := s.suspects[0]
+	s.suspects = s.suspects[1:]
+	pl := s.dir.table.getInDir(s.dir, protocol.TopicPartition{Topic: suspect.Topic, Partition: suspect.Partition})
+	if pl == nil || suspect.From > pl.log.EndOffset() {
+		return 0, nil
+	}
+	step, err := pl.log.Scrub(max(suspect.From, pl.log.BaseOffset()), maxBytes)
+	return step.Bytes, err
+}
+
+func (s *directoryScrubber) logEnd(scrub replicastatus.Scrub) {
+	logger := s.dir.logger.With("dir", s.dir.path, "partitions", scrub.DonePartitions, "bytes", scrub.DoneBytes,
+		"took", scrub.Ended.Sub(scrub.Began).Round(time.Second))
+	switch {
+	case scrub.Error != "":
+		logger.Warn("the scrubber has left logs unchecked", "err", scrub.Error)
+	case scrub.Topic != "":
+		logger.Info("the scrubber has checked a topic", "topic", scrub.Topic)
+	default:
+		logger.Info("the scrubber has checked a log directory")
+	}
+}
