@@ -16,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
 // This file collects the reports in which Gracchus brokers describe their own health, for "gracchus doctor". Kafka's protocol has
@@ -65,7 +66,10 @@ func explainReportError(err error) error {
 type Findings struct {
 	// Own has the problems of each broker that has checked itself: of its disks, certificates, open files and
 	// ZooKeeper. A broker without problems has an empty entry.
-	Own       map[int32][]diagnose.Problem
+	Own map[int32][]diagnose.Problem
+	// Scrubbed has the log directories of each broker that looks for damage.
+	Scrubbed map[int32][]replicastatus.Directory
+
 	Restore   []diagnose.Problem    // topics that wait for the operator after a restore from a backup
 	Failover  diagnose.Failover     // broken links between brokers, and brokers that were evicted as unreachable
 	Logins    diagnose.FailedLogins // brokers that cannot authenticate to each other
@@ -83,15 +87,15 @@ const (
 	// ReportSubjects lists everything that a report covers. It is for a broker that does not respond.
 	ReportSubjects = "the disks, ZooKeeper, certificates, open files and growing lag on"
 	// gapWithoutReports is for a broker that responds, but has no reports. Kafka's own requests still show full and failed disks.
-	gapWithoutReports = "ZooKeeper, slow disks, certificates, open files and growing lag on"
+	gapWithoutReports = "ZooKeeper, slow or damaged disks, certificates, open files and growing lag on"
 	// gapWithoutClusterRight is for a user who may not describe the cluster. The report then has only the lag.
-	gapWithoutClusterRight = "ZooKeeper, slow disks, certificates and open files of"
+	gapWithoutClusterRight = "ZooKeeper, slow or damaged disks, certificates and open files of"
 )
 
 // BrokerFindings asks brokers what is wrong. For a broker that gives no report, such as one of Kafka, it finds out what it can
 // with Kafka's own requests.
 func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Findings {
-	f := Findings{Own: map[int32][]diagnose.Problem{}, LagKnown: len(brokers) > 0}
+	f := Findings{Own: map[int32][]diagnose.Problem{}, Scrubbed: map[int32][]replicastatus.Directory{}, LagKnown: len(brokers) > 0}
 	var gaps brokerGaps
 	var growing []diagnose.Group
 	var withoutOwnFindings []int32 // the brokers that respond, but get no entry in f.Own
@@ -110,6 +114,11 @@ func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Fi
 		default:
 			f.Dirs += r.Report.Dirs
 			f.Own[r.Broker] = r.Report.Own
+			if len(r.Report.Scrubbed) > 0 {
+				f.Scrubbed[r.Broker] = r.Report.Scrubbed
+			} else {
+				gaps.add("damaged files on", r.Broker, ErrNoReports)
+			}
 			f.Failover.Add(r.Report.Failover)
 			f.Logins = append(f.Logins, r.Report.Logins...)
 			if f.Restore == nil { // each broker's list covers the whole cluster, so one list is enough

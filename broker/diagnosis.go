@@ -35,6 +35,8 @@ func (p *parts) diagnosis() diagnose.Local {
 			Longest: d.Longest,
 		})
 	}
+	l.Damage = append(p.store.Damage.Current(), p.store.Damage.Ended()...)
+	l.Scrubbed = p.store.Scrubber.Directories()
 	l.SetAside = reporter.SetAsideOf(p.store.Directories.AsideFiles()) // files that keep the records that truncations have removed
 	l.Budgets = p.budgets.Recent()                                     // the limits, such as those on memory, that were recently reached
 	l.Failover = reporter.FailoverOf(p.failover.Status())              // broken links to other brokers

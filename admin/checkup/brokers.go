@@ -96,6 +96,9 @@ func (e *examination) checkReports(ctx context.Context) (o outcome) {
 	if f.Dirs > 0 && !has(diagnose.CheckFullDisk, diagnose.CheckFailedDisk) {
 		o.say("There is room in %s.", text.CountAs(f.Dirs, "log directory", "log directories"))
 	}
+	if len(f.Scrubbed) > 0 && !has(diagnose.CheckDamagedFiles) {
+		o.say("%s of no open damage: %s.", text.CountAs(len(f.Scrubbed), "broker knows", "brokers know"), diagnose.LastChecks(f.Scrubbed))
+	}
 	ofHosts := []diagnose.Check{
 		diagnose.CheckZooKeeper, diagnose.CheckSlowDisk, diagnose.CheckCertificate, diagnose.CheckRefusedSecret, diagnose.CheckOpenFiles,
 	}

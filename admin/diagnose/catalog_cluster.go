@@ -108,6 +108,19 @@ var (
 	CheckSlowDisk = brokerChecks.add("slow-disk", eitherLevel,
 		"A write has taken a second or more in the last minutes. It is a failure while writes are pending and none completes.",
 		"Check the disk, and what else uses it. Or move partitions to another disk.")
+	CheckDamagedFiles = brokerChecks.add("damaged-files", onlyFailure,
+		"A broker has found [damage](damage.md) in its files, also in those of internal topics, and has not repaired it yet. "+
+			"Or no replica has the records intact.",
+		"Make sure that all replicas run. `gracchus cluster damage` lists the files and offsets, and says what each repair waits for.")
+	CheckEndedDamage = brokerChecks.add("ended-damage", onlyWarning,
+		"A broker has found damage in the last 3 days, which has since been repaired, skipped or removed.",
+		"Look for errors of the disk in the kernel's log and with `smartctl`.")
+	CheckDiskToReplace = brokerChecks.add("disk-to-replace", onlyWarning,
+		"A log directory was damaged in 3 or more [separate incidents](damage.md#incidents) within 30 days.",
+		"[Replace the disk](damage.md#replacing-a-disk).")
+	CheckOverdueScrub = brokerChecks.add("overdue-scrub", onlyWarning,
+		"The [scrubber](damage.md#the-scrubber) has not ended a check of all logs of a directory for two periods.",
+		"See its progress with `gracchus cluster scrub`. Raise `gracchus.log.scrub.max.bytes.per.second` or the period.")
 	CheckOpenFiles = brokerChecks.add("open-files", onlyWarning,
 		"A broker has 80 % of the files open that it may open, or its limit is below 10,000.",
 		"Raise the limit with `ulimit -n` or the service's `LimitNOFILE`, then restart the broker.")

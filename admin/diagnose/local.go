@@ -3,13 +3,17 @@ package diagnose
 import (
 	"fmt"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
 // Local has the facts about a broker that only the broker itself knows.
 type Local struct {
 	Broker       int32
 	Disks        []Disk
-	SetAside     []SetAside // files with committed records that a truncation has removed from a replica
+	SetAside     []SetAside                // files with committed records that a truncation has removed from a replica
+	Damage       []replicastatus.Damage    // open and recently ended
+	Scrubbed     []replicastatus.Directory // how well the log directories are checked
 	RefusedLogs  []RefusedLog
 	ZooKeeper    ZooKeeper // the broker's connection to ZooKeeper
 	Failover     Failover  // failed links between brokers, and the brokers that were evicted because of them
@@ -28,6 +32,8 @@ type Local struct {
 func (l *Local) Problems(now time.Time) []Problem {
 	problems := ZooKeepers([]ZooKeeper{l.ZooKeeper})
 	problems = append(problems, Disks(l.Disks)...)
+	problems = append(problems, damagedFiles(l.Broker, l.Damage, now)...)
+	problems = append(problems, scrubbedDisks(l.Broker, l.Scrubbed)...)
 	problems = append(problems, setAsideRecords(l.Broker, l.SetAside)...)
 	problems = append(problems, refusedReplicas(l.Broker, l.RefusedLogs)...)
 	problems = append(problems, Certificates(now, l.Certificates)...)

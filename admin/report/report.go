@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
 // Prefix begins the names of the settings that have the reports.
@@ -71,11 +72,13 @@ func Parse(configName string) (q Query, ok bool) {
 
 // Findings has the problems that one broker knows of.
 type Findings struct {
-	// Hidden says that Own, Restore, Dirs, Store, Failover and Logins are left out, because the user has no DESCRIBE right on the cluster.
+	// Hidden says that the fields from Own to Logins are left out, because the user has no DESCRIBE right on the cluster.
 	Hidden  bool               `json:"hidden,omitempty"`
 	Own     []diagnose.Problem `json:"own,omitempty"`     // problems of the broker's disks, certificates, open files and ZooKeeper
 	Restore []diagnose.Problem `json:"restore,omitempty"` // what a restore from a backup has left open, in the whole cluster
 	Dirs    int                `json:"dirs,omitempty"`    // the number of the broker's log directories
+	// Scrubbed says when each log directory was last checked for damage. Earlier releases find no damage, and do not send it.
+	Scrubbed []replicastatus.Directory `json:"scrubbed,omitempty"`
 	// Store describes the broker's remote store. It is nil if tiered storage is off.
 	Store *diagnose.RemoteStore `json:"store,omitempty"`
 	// Failover has the broker's broken links to other brokers, and the brokers that the cluster has evicted as unreachable.

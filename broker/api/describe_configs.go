@@ -21,6 +21,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/accessstatus"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share"
+	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -37,6 +38,7 @@ type describeConfigs struct {
 	groups      GroupConfigs
 	groupLimits *groupconfig.Broker
 	levels      *loglevel.Levels
+	store       *storage.Store
 	codes       errorCodes
 
 	zooKeeperLost func() bool             // reports whether ZooKeeper is unreachable

@@ -184,6 +184,7 @@ func (h *handlerSet) buildAdminHandlers(d *Deps, codes errorCodes) {
 		groups:                 d.GroupConfigs,
 		groupLimits:            d.GroupLimits,
 		levels:                 d.Levels,
+		store:                  d.Store,
 		codes:                  codes,
 		zooKeeperLost:          d.ZooKeeperLost,
 		readSlots:              budget.NewSlots(h.maxComputing),

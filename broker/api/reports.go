@@ -62,6 +62,7 @@ var configReports = []configReport{
 	{resource: kmsg.ConfigResourceTypeBroker, name: replicastatus.DeletionsName, rights: deletionsRights, value: deletionsReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: replicastatus.ReleasePrefix, rights: deletionsRights, value: releaseReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: report.LossesPrefix, rights: prepareLossesReport, value: lossesReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: report.DamagePrefix, rights: prepareDamageReport, value: damageReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ConfigName, value: mirrorBrokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ProbePrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ACLsPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},

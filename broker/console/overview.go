@@ -9,6 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
 // overview is what the user can see of the whole cluster, in as little memory as possible. A size that could not be read has the
@@ -55,6 +56,7 @@ type logDir struct {
 	Total    int64 // the size of its file system
 	Free     int64
 	Error    string
+	Scrub    *replicastatus.Directory // nil if the broker does not report it
 }
 
 // Used returns how much of the file system is used, by logs and by other things.

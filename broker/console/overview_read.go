@@ -14,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
 // overview returns the brokers, topics and log directories of the whole cluster. The user's session caches them for some seconds.
@@ -72,7 +73,14 @@ func readBroker(ctx context.Context, client *kgo.Client, id int32, sizes *topicS
 	// Ask which partitions wait for absent replicas. Ignore the error of AskWaits, because the page Problems reports a broker that is
 	// too slow to answer.
 	s.waits, _ = admin.AskWaits(ctx, client, []int32{id}, admin.WaitsPatience)
-	s.zooKeeperNotes = readZooKeeperNotes(ctx, client, id)
+	findings := admin.Reports[report.Findings](ctx, client, []int32{id}, report.Query{Kind: report.Problems})[0].Report
+	s.zooKeeperNotes = zooKeeperNotes(findings)
+	for i := range s.dirs {
+		isSame := func(d replicastatus.Directory) bool { return d.Path == s.dirs[i].Path }
+		if j := slices.IndexFunc(findings.Scrubbed, isSame); j >= 0 {
+			s.dirs[i].Scrub = &findings.Scrubbed[j]
+		}
+	}
 	return s, nil
 }
 
@@ -103,10 +111,9 @@ func (s *topicSizes) add(broker int32, described []kmsg.DescribeLogDirsResponseD
 	return dirs
 }
 
-// readZooKeeperNotes returns a sentence if a broker reports that it has no connection to ZooKeeper.
-func readZooKeeperNotes(ctx context.Context, client *kgo.Client, broker int32) (notes []string) {
-	reports := admin.Reports[report.Findings](ctx, client, []int32{broker}, report.Query{Kind: report.Problems})
-	for _, p := range reports[0].Report.Own {
+// zooKeeperNotes returns a sentence if a broker reports that it has no connection to ZooKeeper.
+func zooKeeperNotes(findings report.Findings) (notes []string) {
+	for _, p := range findings.Own {
 		if p.IsLostZooKeeper() {
 			notes = append(notes, p.What)
 		}

@@ -25,7 +25,7 @@ const checked = "Checked in the whole cluster: " +
 	"partitions that wait for replicas, are without a leader, below their minimum ISR or under-replicated; " +
 	"brokers that do not respond, cannot reach each other, cannot log in at each other or are evicted; misspelt settings; " +
 	"lost records; offsets beyond the end of a log; " +
-	"log directories that are full, slow or have failed; relay topics and queues that are held up; tiered storage; mirrors; " +
+	"log directories that are full, slow, damaged, unchecked or have failed; relay topics and queues that are held up; tiered storage; mirrors; " +
 	"transactions that hold back consumers; groups whose lag grows; streams groups that are not ready; " +
 	"ZooKeeper, certificates and open files."
 

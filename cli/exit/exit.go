@@ -30,6 +30,8 @@ const (
 	Warnings       = 10 // doctor and check-migration: there are only warnings.
 	Failures       = 11 // doctor and check-migration: there is a failure.
 	Differs        = 10 // apply --check: the cluster differs from the file.
+	Damaged        = 10 // cluster damage and cluster scrub --wait: damage remains.
+	Unchecked      = 11 // cluster damage and cluster scrub: a broker cannot report or check its replicas.
 )
 
 // Help is a part of the help texts.

@@ -95,6 +95,7 @@ func (r *Reporter) findings(mayDescribe describeCheck) report.Findings {
 		f.Own = local.Problems(time.Now())
 		f.Restore = local.Restore
 		f.Dirs = len(local.Disks)
+		f.Scrubbed = local.Scrubbed
 		f.Store = local.Store
 		f.Failover = local.Failover
 		f.Logins = local.Logins

@@ -1,0 +1,79 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// This file has the report on this broker's damaged files, and the command that makes its scrubber check a topic.
+
+const (
+	// damageCost is the memory in bytes for one entry of the report, including the copies that exist until it is encoded.
+	damageCost = 1500
+	// usualDamageEntries stands for the history and the checks of topics, whose numbers are bounded.
+	usualDamageEntries = 200
+)
+
+// prepareDamageReport checks that the request is for this broker, and reserves the memory. The report checks the sender's rights.
+func prepareDamageReport(res *describedResource) (reportAccess, error) {
+	if !res.mayGetLargeReport() {
+		return useUsualCheck, nil
+	}
+	if err := res.checkBrokerID(res.ResourceName); err != nil {
+		return useUsualCheck, err
+	}
+	entries := usualDamageEntries + min(len(res.store.Damage.Partitions()), report.MaxDamage)
+	return grantOnlyReport, res.sender.Reserve(res.ctx, entries*damageCost)
+}
+
+// damageReport responds to a report.DamageQuery.
+func damageReport(res *describedResource) any {
+	if !res.mayGetLargeReport() {
+		return nil
+	}
+	q, err := report.ParseDamageQuery(res.ConfigNames[0])
+	if err != nil {
+		return report.DamageList{Error: fmt.Sprintf("the broker does not understand the query: %v", err)}
+	}
+	if q.Scrub {
+		if !res.sender.AuthorizeCluster(acl.Alter) {
+			return report.DamageList{Denied: true}
+		}
+		if err := res.startScrub(q.Topic); err != nil {
+			return report.DamageList{Error: err.Error()}
+		}
+	}
+	return res.listDamage(q)
+}
+
+func (res *describedResource) startScrub(topic string) error {
+	if protocol.ValidateTopicName(topic) != nil {
+		return errors.New("the query names no valid topic")
+	}
+	return res.store.Scrubber.Request(topic)
+}
+
+func (res *describedResource) listDamage(q report.DamageQuery) (list report.DamageList) {
+	seesAll := res.sender.AllowsCluster(acl.Describe)
+	hides := func(topic string) bool {
+		isSelected := q.Topic == "" || q.Topic == topic
+		isVisible := seesAll || (topic != "" && res.sender.Allows(acl.Describe, acl.Topic, topic))
+		return !isSelected || !isVisible
+	}
+	hidesDamage := func(d replicastatus.Damage) bool { return hides(d.Topic) }
+	open := slices.DeleteFunc(res.store.Damage.Current(), hidesDamage)
+	slices.SortFunc(open, replicastatus.CompareDamage)
+	list.Omitted = max(len(open)-report.MaxDamage, 0)
+	list.Damage = slices.Concat(open[:len(open)-list.Omitted], slices.DeleteFunc(res.store.Damage.Ended(), hidesDamage))
+	list.Scrubs = slices.DeleteFunc(res.store.Scrubber.Requests(), func(s replicastatus.Scrub) bool { return hides(s.Topic) })
+	if seesAll {
+		list.Directories = res.store.Scrubber.Directories()
+	}
+	return list
+}
