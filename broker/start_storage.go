@@ -63,6 +63,11 @@ func (p *parts) startLosses(ctx context.Context) error {
 func (p *parts) loadLogs(ctx context.Context) error {
 	p.health.SetLoading(p.store) // lets the health monitor report the progress
 	defer p.health.SetLoading(nil)
+	lastEpoch, err := p.zk.Cluster.LastAdmission(ctx, p.id)
+	if err != nil {
+		return err
+	}
+	p.store.TrackRegistrations(storage.Registrations{Last: lastEpoch, Current: p.registration.LastEpoch})
 	if err := p.configs.LoadLogs(ctx); err != nil {
 		return err
 	}

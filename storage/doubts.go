@@ -106,6 +106,11 @@ func (d *Doubts) RaiseLimits(limits map[protocol.TopicPartition]int64) error {
 	for tp, limit := range limits {
 		d.raise(tp, Evidence{Doubt: replicastatus.Rebooted, Limit: limit})
 	}
+	return d.SaveRaised()
+}
+
+// SaveRaised makes all doubts durable that have been raised so far.
+func (d *Doubts) SaveRaised() error {
 	for dir := range d.dirs.online() {
 		if err := d.saveIfFileLacksDoubt(dir); err != nil {
 			return err
@@ -171,7 +176,7 @@ func (d *Doubts) save(dir *directory) error {
 		d.mu.Unlock()
 		return nil
 	}
-	content := fileContent{logs: map[protocol.TopicPartition]Evidence{}, directories: len(d.dirs)}
+	content := fileContent{logs: map[protocol.TopicPartition]Evidence{}, directories: len(d.dirs), offline: d.dirs.offlinePaths()}
 	if d.keepsTraces {
 		content.mayLackDisk = d.missing.mayLackDisk
 		for tp := range d.missing.limits {
@@ -185,6 +190,9 @@ func (d *Doubts) save(dir *directory) error {
 	}
 	file.contentIsKnown = true
 	file.savedChangeCount.Store(changeCount)
+	if err := dir.removeOldMarker(); err != nil { // the file has all that it has shown
+		return fmt.Errorf("remove %s: %w", oldMarkerFile, storageError(err))
+	}
 	return nil
 }
 

@@ -32,12 +32,16 @@ type savedDoubts struct {
 	Rebooted map[string][]int32 `json:"rebooted,omitempty"` // the host has restarted without a clean stop
 	Short    map[string][]int32 `json:"short,omitempty"`    // the log ended below one of its checkpoints
 	Missing  map[string][]int32 `json:"missing,omitempty"`  // the log was gone
+	// Outdated lists the logs that were set back. They are in Short too, which earlier releases know.
+	Outdated map[string][]int32 `json:"outdated,omitempty"`
 	// Limits has Evidence.Limit by topic and partition.
 	Limits map[string]map[int32]int64 `json:"limits,omitempty"`
 	// Directories is the number of the broker's log directories. It shows the next process that one has left log.dirs.
 	Directories int `json:"directories,omitempty"`
 	// MayLackDisk means that any log may be missing without a trace; see Doubts.keepsTraces.
 	MayLackDisk bool `json:"may_lack_disk,omitempty"`
+	// Offline has the paths of the log directories that were offline. That explains an old marker there; see findSetBack.
+	Offline []string `json:"offline,omitempty"`
 }
 
 const doubtsFileVersion = 1
@@ -47,6 +51,7 @@ var errDoubtsFile = errors.New("the file of doubts is invalid")
 func (s *savedDoubts) byDoubt() map[replicastatus.Doubt]map[string][]int32 {
 	return map[replicastatus.Doubt]map[string][]int32{
 		replicastatus.Rebooted: s.Rebooted, replicastatus.Short: s.Short, replicastatus.Missing: s.Missing,
+		replicastatus.Outdated: s.Outdated,
 	}
 }
 
@@ -73,6 +78,7 @@ type fileContent struct {
 	// showsRebootWithoutLimits means that the file is from before format 15, which began the offset limits, and from another boot.
 	showsRebootWithoutLimits bool
 	mayLackDisk              bool
+	offline                  []string // the paths of the log directories that are offline
 }
 
 // read returns the content of the file. A missing file has no doubts. read also initializes f. directories is the number of the
@@ -99,12 +105,13 @@ func (f *doubtsFile) read(dir *directory, fileID func(string) (string, error), d
 	sameLock := saved.Lock == f.ownLockID
 	// A process starts without doubts. If the file has none either, and says the same about the directory, it need not be written
 	// until a doubt arises.
-	f.contentIsKnown = sameLock && len(logs) == 0 && saved.Format == storedFormat && saved.Directories == directories
+	f.contentIsKnown = sameLock && len(logs) == 0 && saved.Format == storedFormat && saved.Directories == directories &&
+		len(saved.Offline) == 0
 	sameBoot := sameLock && f.ownLockID != "" // two unknown ids prove nothing
 	otherBoot := !sameLock && f.ownLockID != "" && saved.Lock != ""
 	return fileContent{
 		logs: logs, sameBoot: sameBoot, directories: saved.Directories, mayLackDisk: saved.MayLackDisk,
-		showsRebootWithoutLimits: otherBoot && saved.Directories == 0,
+		showsRebootWithoutLimits: otherBoot && saved.Directories == 0, offline: saved.Offline,
 	}, nil
 }
 
@@ -147,13 +154,16 @@ func (f *doubtsFile) write(dir *directory, content fileContent) error {
 	saved := savedDoubts{
 		Version: doubtsFileVersion, Format: storedFormat, Lock: f.ownLockID, Directories: content.directories, MayLackDisk: content.mayLackDisk,
 		Rebooted: map[string][]int32{}, Short: map[string][]int32{}, Missing: map[string][]int32{},
-		Limits: map[string]map[int32]int64{},
+		Outdated: map[string][]int32{}, Limits: map[string]map[int32]int64{}, Offline: content.offline,
 	}
 	byDoubt := saved.byDoubt()
 	for tp, e := range content.logs {
 		byDoubt[e.Doubt][tp.Topic] = append(byDoubt[e.Doubt][tp.Topic], tp.Partition)
 		if e.Doubt.Proven() && e.AfterReboot {
 			saved.Rebooted[tp.Topic] = append(saved.Rebooted[tp.Topic], tp.Partition)
+		}
+		if e.Doubt == replicastatus.Outdated {
+			saved.Short[tp.Topic] = append(saved.Short[tp.Topic], tp.Partition)
 		}
 		if saved.Limits[tp.Topic] == nil {
 			saved.Limits[tp.Topic] = map[int32]int64{}

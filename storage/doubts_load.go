@@ -16,7 +16,8 @@ func (s *Store) loadDoubts(l *loader) {
 	}
 	if counts := s.Doubts.count(); len(counts) > 0 {
 		s.logger.Warn("some logs may have lost records; each is compared with the other replicas of its partition before it leads",
-			"afterReboot", counts[replicastatus.Rebooted], "short", counts[replicastatus.Short], "missing", counts[replicastatus.Missing])
+			"afterReboot", counts[replicastatus.Rebooted], "short", counts[replicastatus.Short], "missing", counts[replicastatus.Missing],
+			"outdated", counts[replicastatus.Outdated])
 	}
 }
 
@@ -26,6 +27,7 @@ func (s *Store) loadDoubts(l *loader) {
 func (d *Doubts) load(l *loader, fileID func(path string) (string, error)) {
 	mayHaveLostWrites := map[*directory]bool{}
 	saved := map[protocol.TopicPartition]Evidence{}
+	var wereOffline []string
 	for dir := range d.dirs.online() {
 		file, err := dir.doubtsFile.read(dir, fileID, len(d.dirs))
 		if errors.Is(err, errDoubtsFile) {
@@ -45,6 +47,11 @@ func (d *Doubts) load(l *loader, fileID func(path string) (string, error)) {
 			saved[tp] = saved[tp].merge(e)
 		}
 		d.missing.noteDirectory(l, dir, uncleanReboot, file.directories > len(d.dirs) || file.mayLackDisk)
+		wereOffline = append(wereOffline, file.offline...)
+	}
+	d.dirs.findSetBack(wereOffline)
+	for _, dir := range d.dirs {
+		d.missing.mayLackDisk = d.missing.mayLackDisk || dir.age.isSetBack // it may have got any log since
 	}
 	// Only the open logs get their saved doubts back. The logs of an offline directory are not open, so the next save drops their
 	// doubts from the files of the online directories. The offline directory's file is not rewritten, and keeps them.
@@ -56,10 +63,16 @@ func (d *Doubts) load(l *loader, fileID func(path string) (string, error)) {
 		d.keepsTraces = true
 		d.changeCount++
 	}
+	if d.dirs.anyOffline() { // the files must name it
+		d.changeCount++
+	}
 }
 
 // examine adds what this start shows about a log to the evidence of earlier starts.
 func (l *loader) examine(pl *partitionLog, earlier Evidence, mayHaveLostWrites bool) Evidence {
+	if pl.dir.age.isSetBack {
+		return earlier.merge(outdated)
+	}
 	checkpointed := l.checkpointedEnd(pl.dir, pl.tp)
 	found := Evidence{AfterReboot: mayHaveLostWrites}
 	switch {

@@ -8,7 +8,7 @@ import (
 // missingLogs is what the broker's start has shown about logs that are not here. Only the controller knows which logs should be.
 // It does not change after the start.
 type missingLogs struct {
-	// mayLackDisk means that a log directory is new, has left log.dirs, or has lost its limits. Any log may have been there.
+	// mayLackDisk means that a log directory is new, was set back, has left log.dirs, or has lost its limits. Any log may have been there.
 	mayLackDisk bool
 	afterReboot bool
 	// limits has Evidence.Limit for the logs of which a file has a trace. If all disks are here, any other log was never

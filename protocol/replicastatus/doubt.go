@@ -16,6 +16,8 @@ const (
 	Short
 	// Missing means that the log was gone, for example with its disk.
 	Missing
+	// Outdated means that the log was set back to an older state, for example with a snapshot of its disk.
+	Outdated
 )
 
 // String returns the name that logs and reports use.
@@ -29,6 +31,8 @@ func (d Doubt) String() string {
 		return "short"
 	case Missing:
 		return "missing"
+	case Outdated:
+		return "outdated"
 	}
 	return "unknown"
 }

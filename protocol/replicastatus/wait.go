@@ -13,6 +13,7 @@ type Wait struct {
 	//   - "rebooted": the elected replica's host has restarted without a clean stop.
 	//   - "short": its log ended below one of its checkpoints.
 	//   - "missing": its log was gone.
+	//   - "outdated": its log was set back to an older state.
 	//   - "restored": the cluster's metadata was restored from a backup, with "gracchus restore".
 	Doubt string `json:"doubt"`
 	// For lists the brokers whose replicas have not responded.
