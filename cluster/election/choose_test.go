@@ -31,12 +31,15 @@ import (
 //	earlier-unclean=N              that field of the state
 //	leaves=(…) proposal=(…)        the fields of the event
 //
-// The command "gap" is FindGap for the leader. With the argument "gap", the result of an unclean election shows the gap of its leader.
+// The command "gap" is FindGap for the leader. With the argument "gap", the result of an unclean election or a comparison shows the gap
+// of its leader. The command "lacks" is LacksCommitted for the logs 1 and 2.
 //
 // Each input line is the log of a replica that has responded. The limit of a wait is five minutes.
 //
-//	BROKER: END [epochs=EPOCH@OFFSET,…] [committed=N] [waited=DURATION] [rebooted|short|missing] [after-reboot] [limit=N|limit=none]
+//	BROKER: END [epochs=EPOCH@OFFSET,…] [committed=N] [waited=DURATION] [rebooted|short|missing|outdated] [after-reboot] [future-epoch]
+//	        [limit=N|limit=none]
 //
+// The line with "objection" in place of a broker is Partition.Objection.
 // Without epochs, all records are of epoch 0. "epochs=" is a log of Kafka, which does not tell them.
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
@@ -45,13 +48,22 @@ func TestScenarios(t *testing.T) {
 			if d.Cmd == "gap" {
 				return describeGap(FindGap(p, p.State.Leader))
 			}
+			if d.Cmd == "lacks" {
+				if from, lacks := LacksCommitted(p.Logs[1], p.Logs[2]); lacks {
+					return fmt.Sprint("from ", from)
+				}
+				return "nothing"
+			}
 			before := fmt.Sprint(p.State, p.Replicas)
 			decision := Choose(p, eventOf(t, d))
 			described := describe(decision)
 			if d.HasArg("departed") && decision.Decided {
 				described += describeDepartures(decision.State.Departures)
 			}
-			if d.HasArg("gap") {
+			if d.HasArg("gap") && d.Cmd == "doubt" {
+				described += "\n" + describeGap(FindGap(p, decision.State.Leader))
+				described += fmt.Sprint("\nthe leader knows it: ", KnowsGap(p, decision.State.Leader))
+			} else if d.HasArg("gap") {
 				described += "\n" + describeGap(gapAfterUnclean(p, decision.State))
 			}
 			clear(decision.State.Departures)
@@ -123,6 +135,10 @@ func partitionOf(t *testing.T, d *datadriven.TestData) Partition {
 			p.Logs = map[int32]logend.Log{}
 		}
 		broker, log, _ := strings.Cut(line, ":")
+		if broker == "objection" {
+			p.Objection = logOf(t, strings.Fields(log))
+			continue
+		}
 		p.Logs[int32(number(t, broker))] = logOf(t, strings.Fields(log))
 	}
 	return p
@@ -134,7 +150,9 @@ func logOf(t *testing.T, words []string) logend.Log {
 	if log.End.Offset > 0 {
 		epochs = "0@0"
 	}
-	doubts := map[string]replicastatus.Doubt{"rebooted": replicastatus.Rebooted, "short": replicastatus.Short, "missing": replicastatus.Missing}
+	doubts := map[string]replicastatus.Doubt{
+		"rebooted": replicastatus.Rebooted, "short": replicastatus.Short, "missing": replicastatus.Missing, "outdated": replicastatus.Outdated,
+	}
 	for _, word := range words[1:] {
 		name, value, _ := strings.Cut(word, "=")
 		var err error
@@ -151,6 +169,8 @@ func logOf(t *testing.T, words []string) logend.Log {
 			log.Limit = number(t, value)
 		case name == "after-reboot":
 			log.AfterReboot = true
+		case name == "future-epoch":
+			log.HasFutureEpoch = true
 		case doubts[name] != replicastatus.NoDoubt:
 			log.Doubt = doubts[name]
 		default:

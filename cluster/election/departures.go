@@ -32,7 +32,7 @@ func (p *Partition) nextDepartures(e Event, next zkmeta.PartitionState) (departu
 func (p *Partition) isBehind(absent int32) bool {
 	d, found := p.State.DepartureOf(absent)
 	hasLaterRecord := func(id int32) bool {
-		return p.hasResponded(id) && p.hadAllCommitted(id) && p.Logs[id].End.Epoch >= d.LeaderEpoch
+		return p.hasResponded(id) && p.isTrusted(id) && p.Logs[id].End.Epoch >= d.LeaderEpoch
 	}
 	return found && slices.ContainsFunc(p.Replicas, hasLaterRecord)
 }

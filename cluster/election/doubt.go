@@ -14,7 +14,7 @@ import (
 // leads, that leader compares its log with those of the other replicas. Partition.Logs has the logs of the replicas that
 // have responded, and the leader's own log.
 //
-// The Doubt of a log says why it may have lost records, and is "proven" if the loss is certain. hadAllCommitted is true for
+// The Doubt of a log says why it may have lost records, and is "proven" if the loss is certain. isTrusted is true for
 // a replica that once acknowledged all committed records, such as a member of the ISR. It may have lost some of them since.
 // If its log has no doubt, it certainly still has them all, and is called "intact".
 
@@ -29,8 +29,13 @@ func (p *Partition) compareLogs() Decision {
 		return p.elect(other, []int32{other}) // it alone forms the new ISR
 	}
 	if intact := lists.Filter(p.Replicas, p.isIntact); len(intact) > 0 {
-		d := p.electMostComplete(append([]int32{elected}, intact...))
-		d.Confirmed = true // the comparison with an intact log shows that the leader lacks no committed record
+		candidates := intact
+		if !slices.ContainsFunc(intact, func(id int32) bool { return p.losesFork(elected, id) }) {
+			candidates = append([]int32{elected}, intact...)
+		}
+		d := p.electMostComplete(candidates)
+		// The comparison with an intact log shows that the leader lacks no committed record.
+		d.Confirmed = p.handedOutEnd(d.State.Leader) == 0
 		return d
 	}
 	// The elected leader comes first, so that it wins among equal logs. The filter lists it again, since p.Logs has its log too.
@@ -41,6 +46,14 @@ func (p *Partition) compareLogs() Decision {
 		return p.electMostComplete(responded)
 	}
 	return p.waitOrGiveUp(responded, absent)
+}
+
+// losesFork reports whether a log in doubt forks from an intact one, and has to give way. Its later leader epoch proves nothing,
+// because that may be damaged. It stays a candidate only if it alone is known to be committed beyond the fork.
+func (p *Partition) losesFork(inDoubt, intact int32) bool {
+	fork, forks := logend.Fork(p.Logs[inDoubt], p.Logs[intact])
+	isAloneCommitted := p.Logs[inDoubt].Committed > fork && p.Logs[intact].Committed <= fork
+	return forks && !isAloneCommitted
 }
 
 // waitOrGiveUp decides whether the partition waits for absent replicas, which may have more records. There is no wait if the operator
@@ -65,7 +78,7 @@ func (p *Partition) waitOrGiveUp(responded, absent []int32) Decision {
 
 // isIntact reports whether a replica certainly has all committed records.
 func (p *Partition) isIntact(id int32) bool {
-	return p.hasResponded(id) && p.hadAllCommitted(id) && p.Logs[id].Doubt == replicastatus.NoDoubt
+	return p.hasResponded(id) && p.isTrusted(id) && p.Logs[id].Doubt == replicastatus.NoDoubt
 }
 
 // lacksOnlyTail reports whether the log of the replica best lacks no more than a reboot takes: the records that were not synced. That
@@ -76,7 +89,7 @@ func (p *Partition) lacksOnlyTail(best int32) bool {
 
 // vouches reports whether a replica once had all committed records, and has suffered nothing worse than a reboot.
 func (p *Partition) vouches(id int32) bool {
-	return p.hasResponded(id) && p.hadAllCommitted(id) && !isDamaged(p.Logs[id])
+	return p.hasResponded(id) && p.isTrusted(id) && !isDamaged(p.Logs[id])
 }
 
 // isDamaged reports whether a log has lost records that no reboot explains, as with an empty disk.

@@ -46,11 +46,16 @@ func FindGap(p Partition, leader int32) Gap {
 	}
 	end := p.Logs[leader].End
 	p.Logs = withoutDamagedNumbers(p.Logs, end.Offset)
+	handedOut := p.handedOutEnd(leader)
+	if handedOut > 0 && slices.ContainsFunc(p.Replicas, p.isIntact) { // no committed record is lost
+		return Gap{From: end.Offset, To: handedOut, Committed: end.Offset, Cause: replicastatus.ShortLog}
+	}
 	committed := max(end.Offset, p.highestCommitted())
 	limit, isKnown := p.offsetLimit(committed > end.Offset, committed)
 	if !isKnown {
 		limit = committed + p.guessLostOffsets(end.Epoch)
 	}
+	limit = max(limit, handedOut)
 	if limit <= end.Offset {
 		return Gap{}
 	}
@@ -96,7 +101,7 @@ func (p *Partition) highestCommitted() (committed int64) {
 func (p *Partition) offsetLimit(lossIsProven bool, committed int64) (limit int64, isKnown bool) {
 	for id, log := range p.Logs {
 		isDisproved := lossIsProven && max(log.Limit, log.End.Offset) < committed
-		if !p.hadAllCommitted(id) || log.Limit == replicastatus.NoLimit || isDisproved {
+		if !p.isTrusted(id) || log.Limit == replicastatus.NoLimit || isDisproved {
 			continue
 		}
 		isKnown = true
@@ -131,8 +136,9 @@ func (p *Partition) causeOfLoss() replicastatus.Cause {
 }
 
 // KnowsGap reports whether a replica would find its gap by itself, once it is elected. A replica that has not had all committed
-// records would not, because its own limit says nothing about them.
-func KnowsGap(p Partition, id int32) bool { return p.hadAllCommitted(id) }
+// records would not, because its own limit says nothing about them. Nor would one that must skip what another log has
+// handed out.
+func KnowsGap(p Partition, id int32) bool { return p.isTrusted(id) && p.handedOutEnd(id) == 0 }
 
 // After returns what is left of the gap if the log turns out to end at this offset.
 func (g Gap) After(end int64) Gap {

@@ -22,9 +22,10 @@ func (p *Partition) hasResponded(id int32) bool {
 // mostComplete returns the candidate whose log has the most committed records, or zkmeta.NoLeader if there is no
 // candidate. Of equal logs it returns the first.
 func (p *Partition) mostComplete(candidates []int32) int32 {
+	candidates = p.withoutIncredible(candidates)
 	// A trusted replica has acknowledged all committed records. That is true of the members of the ISR. It is also true of the
 	// eligible leader replicas (ELR) while the ISR is too small to commit further records.
-	trusted := lists.Filter(candidates, p.hadAllCommitted)
+	trusted := lists.Filter(candidates, p.isTrusted)
 	best := zkmeta.NoLeader
 	for _, id := range candidates {
 		if !slices.Contains(trusted, id) && p.forksFromAny(id, trusted) {
@@ -35,6 +36,23 @@ func (p *Partition) mostComplete(candidates []int32) int32 {
 		}
 	}
 	return best
+}
+
+// isCredible is false for a log whose last leader epoch is damaged: it lies in the future. If another log ends in the same epoch, the
+// cluster's metadata is too old instead.
+func (p *Partition) isCredible(id int32) bool {
+	log := p.Logs[id]
+	confirms := func(other int32) bool { return other != id && p.Logs[other].End.Epoch == log.End.Epoch }
+	return !log.HasFutureEpoch || slices.ContainsFunc(p.Replicas, confirms)
+}
+
+// withoutIncredible leaves out the logs that are not credible, unless they have committed offsets that no credible candidate has.
+func (p *Partition) withoutIncredible(candidates []int32) []int32 {
+	return lists.WithoutFunc(candidates, func(id int32) bool {
+		committed := min(p.Logs[id].Committed, p.Logs[id].End.Offset)
+		replaces := func(other int32) bool { return p.isCredible(other) && p.Logs[other].End.Offset >= committed }
+		return !p.isCredible(id) && slices.ContainsFunc(candidates, replaces)
+	})
 }
 
 func (p *Partition) forksFromAny(id int32, others []int32) bool {

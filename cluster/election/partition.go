@@ -33,6 +33,9 @@ type Partition struct {
 	// Logs describes the logs of the replicas, by broker id, so that an election can compare them. It lacks the replicas that
 	// have not responded. It is nil if nobody has asked them.
 	Logs map[int32]logend.Log
+	// Objection is the log of the follower that has shown that the elected leader's log was set back, or the zero value. It counts
+	// even if that follower has not responded since.
+	Objection logend.Log
 	// WaitLimit is how long an election may wait for replicas: gracchus.leader.election.wait.ms.
 	WaitLimit time.Duration
 }

@@ -32,6 +32,8 @@ type Log struct {
 	Limit int64
 	// AfterReboot means that the replica's host has restarted without a clean stop, and that this explains the Doubt.
 	AfterReboot bool
+	// HasFutureEpoch means that End.Epoch is above the partition's leader epoch, as the replica knows it. No leader can have written that.
+	HasFutureEpoch bool
 }
 
 // EpochStart is a leader epoch and its first offset.
@@ -74,10 +76,19 @@ func Fork(a, b Log) (offset int64, found bool) {
 const (
 	detailsTag = 10_000
 	lossTag    = 10_001 // Limit and AfterReboot
+	futureTag  = 10_002 // empty; it is there if HasFutureEpoch is set
 )
 
 // WriteDetails adds everything but the End to the partition of a response.
 func (l Log) WriteDetails(tags *kmsg.Tags) {
+	tags.Set(detailsTag, l.encodeDetails())
+	tags.Set(lossTag, wire.AppendBool(wire.AppendInt64(nil, l.Limit), l.AfterReboot))
+	if l.HasFutureEpoch {
+		tags.Set(futureTag, nil)
+	}
+}
+
+func (l Log) encodeDetails() []byte {
 	field := []byte{byte(l.Doubt)}
 	field = wire.AppendInt64(field, l.Committed)
 	field = wire.AppendBool(field, l.Waits)
@@ -87,19 +98,21 @@ func (l Log) WriteDetails(tags *kmsg.Tags) {
 		field = wire.AppendInt32(field, start.Epoch)
 		field = wire.AppendInt64(field, start.Offset)
 	}
-	tags.Set(detailsTag, field)
-	tags.Set(lossTag, wire.AppendBool(wire.AppendInt64(nil, l.Limit), l.AfterReboot))
+	return field
 }
 
 // readLog reads the partition of a response. Malformed details count as missing.
 func readLog(p *kmsg.OffsetForLeaderEpochResponseTopicPartition) Log {
 	var details, loss []byte
+	var hasFutureEpoch bool
 	p.UnknownTags.Each(func(tag uint32, field []byte) {
 		switch tag {
 		case detailsTag:
 			details = field
 		case lossTag:
 			loss = field
+		case futureTag:
+			hasFutureEpoch = true
 		}
 	})
 	end := End{Epoch: p.LeaderEpoch, Offset: p.EndOffset}
@@ -107,6 +120,7 @@ func readLog(p *kmsg.OffsetForLeaderEpochResponseTopicPartition) Log {
 	if !ok {
 		return onlyEnd(end)
 	}
+	log.HasFutureEpoch = hasFutureEpoch
 	r := wire.NewReader(loss, true) // true: the compact encoding
 	log.Limit = r.Int64()
 	log.AfterReboot = r.Bool()
