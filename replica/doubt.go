@@ -93,5 +93,16 @@ func describeLog(p *Partition, log *commitlog.Log) logend.Log {
 	described := p.shared.doubts.describe(log)
 	described.Waits = p.roleState.Load().pendingElection != nil
 	described.Waited = p.electionStopwatch.elapsed()
+	known := p.knownLeaderEpoch() // after the log's end, so that a new leader cannot have come in between
+	described.HasFutureEpoch = known >= 0 && described.End.Epoch > known
 	return described
+}
+
+// knownLeaderEpoch returns the partition's latest leader epoch that this broker has heard of, or −1.
+func (p *Partition) knownLeaderEpoch() int32 {
+	epoch := p.roleState.Load().leaderEpoch
+	if state, found := p.shared.view.Snapshot().Partition(p.tp); found {
+		epoch = max(epoch, state.LeaderEpoch)
+	}
+	return epoch
 }

@@ -35,7 +35,7 @@ func (e *elections) decide(
 				s.gapEnd = gapAfter(d, facts).To
 			}
 			successions = append(successions, s)
-		case state.hasProposed: // this broker could lead, but has already proposed another replica to the controller
+		case state.hasProposed || state.hasLed: // this broker could lead, but not in this epoch
 			e.decline(p, r)
 		default:
 			e.warnIfReplicasAbsent(p, d)
@@ -61,10 +61,12 @@ func (e *elections) collectFacts(p *Partition, r *role, view *cluster.Snapshot, 
 		MinInSync: int(r.log.Config().MinInsyncReplicas),
 		Unclean:   r.log.Config().UncleanLeaderElection,
 		Logs:      map[int32]logend.Log{e.shared.broker: describeLog(p, r.log)},
+		Objection: p.upheld.latest(),
 		WaitLimit: e.waitLimit,
 	}
 	facts.State.Departures = r.pendingElection.Departures
 	metadata, found := view.Partition(p.tp)
+	facts.State.AfterUnclean = found && metadata.AfterUnclean
 	if !found || metadata.PartitionEpoch != r.partitionEpoch {
 		// The metadata does not show this election. Without it, the ELR is empty, and every registered replica counts as online.
 		metadata = &cluster.Partition{}

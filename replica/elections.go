@@ -34,16 +34,17 @@ import (
 // One goroutine, the method run, asks and decides in "rounds". mu guards the maps; no other lock is taken while it is held. A
 // broker that has no connections to other brokers (Config.Peers) has a nil *elections.
 type elections struct {
-	shared          *shared // what all partitions share, such as this broker's id and its view of the cluster
-	table           *table  // the partitions on this broker
-	events          *events // notifies the subscribers of role changes
-	peers           Peers
-	askForRoles     func()        // asks the controller to send all roles of this broker again
-	waitLimit       time.Duration // gracchus.leader.election.wait.ms
-	logger          *slog.Logger
-	waits           waits          // the partitions that were waiting after the last round
-	errorLogLimit   loglimit.Limit // limits the errors that each round repeats
-	declineLogLimit loglimit.Limit // limits log lines, because a broker with a new disk can decline thousands of elections
+	shared            *shared // what all partitions share, such as this broker's id and its view of the cluster
+	table             *table  // the partitions on this broker
+	events            *events // notifies the subscribers of role changes
+	peers             Peers
+	askForRoles       func()        // asks the controller to send all roles of this broker again
+	waitLimit         time.Duration // gracchus.leader.election.wait.ms
+	logger            *slog.Logger
+	waits             waits          // the partitions that were waiting after the last round
+	errorLogLimit     loglimit.Limit // limits the errors that each round repeats
+	declineLogLimit   loglimit.Limit // limits log lines, because a broker with a new disk can decline thousands of elections
+	objectionLogLimit loglimit.Limit // the same for upheld objections
 	// mustAskForRoles makes the round end with askForRoles. It is set when an election has a new error code to report, and when a
 	// replica that has declined needs its role as a follower. Only the method run uses this field.
 	mustAskForRoles bool
@@ -60,6 +61,9 @@ type electionState struct {
 	// hasProposed means that this broker has proposed a successor, so the controller may have put that replica into the ISR. This
 	// broker must then not lead in this epoch: it would commit records without waiting for that ISR member. Only the method run uses it.
 	hasProposed bool
+	// hasLed means that this broker has led in this epoch until a follower objected. It needs a new epoch to lead again, because a gap
+	// begins one.
+	hasLed bool
 }
 
 const (
@@ -95,9 +99,11 @@ func (e *elections) mustAsk(log *commitlog.Log, c *RoleChange) bool {
 }
 
 // add queues an election: the other replicas will be asked.
-func (e *elections) add(p *Partition, r *role) {
+func (e *elections) add(p *Partition, r *role) { e.addState(p, &electionState{role: r}) }
+
+func (e *elections) addState(p *Partition, state *electionState) {
 	e.mu.Lock()
-	e.pending[p] = &electionState{role: r}
+	e.pending[p] = state
 	e.mu.Unlock()
 	e.wake()
 }

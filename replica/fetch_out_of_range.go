@@ -39,6 +39,10 @@ func (f *fetcher) resetOffset(ctx context.Context, fp *fetchedPartition) error {
 		f.handleResult(fp, err) // the leader has refused only this partition, so it is delayed
 		return nil
 	}
+	if end < fp.sentPosition.offset && f.objects(fp, end) {
+		f.watchDoubt(fp) // a log in doubt does not match the leader's
+		return nil
+	}
 	f.logger.Info("the log ends outside of the leader's log",
 		"partition", fp.partition.tp.String(), "end", fp.sentPosition.offset, "leaderStart", start, "leaderEnd", end)
 	err = fp.partition.copier.applyOffsetReset(fp.role, start, end)

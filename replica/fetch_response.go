@@ -21,9 +21,10 @@ import (
 //     the pauses from the copied bytes.
 
 // apply applies f.response to each partition. Afterwards it does the work that the partitions have queued: it syncs logs
-// (f.unsynced), saves log start offsets (f.startMoved), and resets logs (f.outOfRange). A sync that flush.messages requires must
-// come before the next request, because that request acknowledges the records.
+// (f.unsynced), saves log start offsets (f.startMoved), resets logs (f.outOfRange), and objects to truncations (f.objections). A sync
+// that flush.messages requires must come before the next request, because that request acknowledges the records.
 func (f *fetcher) apply(ctx context.Context) error {
+	f.objections = nil // a failed connection may have left some
 	for i := range f.response.Topics {
 		t := &f.response.Topics[i]
 		target := fetchTarget{topicKey: topicKey{id: t.TopicID, topic: t.Topic}}
@@ -41,6 +42,9 @@ func (f *fetcher) apply(ctx context.Context) error {
 	f.sync()
 	f.saveStarts()
 	if err := f.handleOutOfRange(ctx); err != nil {
+		return err
+	}
+	if err := f.sendObjections(ctx); err != nil {
 		return err
 	}
 	return f.checkDoubts(ctx)
@@ -72,6 +76,7 @@ func (f *fetcher) applyData(fp *fetchedPartition, resp *kmsg.FetchResponseTopicP
 		f.truncateDiverging(fp, Divergence{d.Epoch, d.EndOffset})
 		return
 	}
+	fp.isOverruled = false
 	lagBefore := fp.partition.copier.lag.Load() // how many committed records the log lacked before this response
 	if record.AnyWantsSync(resp.RecordBatches, fp.partition.internal) {
 		fp.wantsSync = true
@@ -97,6 +102,10 @@ func (f *fetcher) applyData(fp *fetchedPartition, resp *kmsg.FetchResponseTopicP
 
 // truncateDiverging truncates a log that diverges from the leader's. d is the leader's report of the divergence.
 func (f *fetcher) truncateDiverging(fp *fetchedPartition, d Divergence) {
+	if f.objects(fp, divergingOffset(fp.role.log, d)) {
+		f.watchDoubt(fp) // a log in doubt does not match the leader's
+		return
+	}
 	err := fp.partition.copier.applyDivergence(fp.role, d)
 	if end := fp.role.log.EndOffset(); end < fp.sentPosition.offset {
 		f.logger.Info("truncated the log: the leader does not have these records",

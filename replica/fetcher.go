@@ -66,6 +66,7 @@ type fetcher struct {
 	unsynced   []*fetchedPartition       // partitions to sync
 	startMoved []protocol.TopicPartition // partitions whose log start offset has moved
 	outOfRange []*fetchedPartition       // partitions whose logs end outside of the leader's log
+	objections []*fetchedPartition       // partitions that were told to truncate committed records
 }
 
 func newFetcher(g *fetcherGroup, number int, pool *fetcherPool) *fetcher {

@@ -24,11 +24,15 @@ func (c *copier) beginFollowing(r *role) error {
 // from the fetch response, with the offset at which it ends in the leader's log.
 func (c *copier) applyDivergence(r *role, leader Divergence) error {
 	return c.inRoleThenNotify(r, func(log *commitlog.Log) error {
-		epoch, end := log.Metadata.EndOffsetForEpoch(leader.Epoch)
-		inThisLog := Divergence{epoch, end} // the same epoch, or the latest one before it, in this log
-		offset := truncation(leader, inThisLog, log.EndOffset())
-		return c.truncateTo(log, r.leaderEpoch, offset)
+		return c.truncateTo(log, r.leaderEpoch, divergingOffset(log, leader))
 	})
+}
+
+// divergingOffset returns the offset at which applyDivergence truncates a log.
+func divergingOffset(log *commitlog.Log, leader Divergence) int64 {
+	epoch, end := log.Metadata.EndOffsetForEpoch(leader.Epoch)
+	inThisLog := Divergence{epoch, end} // the same epoch, or the latest one before it, in this log
+	return truncation(leader, inThisLog, log.EndOffset())
 }
 
 // applyOffsetReset brings the log within the bounds of the leader's log.
@@ -45,15 +49,21 @@ func (c *copier) applyOffsetReset(r *role, leaderStart, leaderEnd int64) error {
 	})
 }
 
-// truncateTo truncates a follower's log. After the cluster's metadata was restored from a backup, the restore guard can refuse
-// that: records that are older than the restore must not be removed just because the leader lacks them. An operator must decide.
-func (c *copier) truncateTo(log *commitlog.Log, leaderEpoch int32, offset int64) error {
+// checkRestore returns an error if the restore guard refuses a truncation. After the cluster's metadata was restored from a backup,
+// records that are older than the restore must not be removed just because the leader lacks them. An operator must decide.
+func (c *copier) checkRestore(log *commitlog.Log, leaderEpoch int32, offset int64) error {
 	guard := c.shared.guards.restore
 	first := max(offset, log.StartOffset()) // the first record to remove
-	if guard != nil && first < log.EndOffset() {
-		if err := guard.CheckTruncation(c.roleState.tp, log.Metadata.EpochAt(first), leaderEpoch); err != nil {
-			return err
-		}
+	if guard == nil || first >= log.EndOffset() {
+		return nil
+	}
+	return guard.CheckTruncation(c.roleState.tp, log.Metadata.EpochAt(first), leaderEpoch)
+}
+
+// truncateTo truncates a follower's log, unless the restore guard refuses that.
+func (c *copier) truncateTo(log *commitlog.Log, leaderEpoch int32, offset int64) error {
+	if err := c.checkRestore(log, leaderEpoch, offset); err != nil {
+		return err
 	}
 	// Compaction may have removed older records in favour of those that go now. The leader still has the older ones, so this
 	// replica copies the whole log again. That would not help a mirror that discards records, because its leader does so too.

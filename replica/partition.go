@@ -37,8 +37,9 @@ type Partition struct {
 	tracker   followerTracker // knows a leader's followers, and changes the ISR
 	copier    copier          // changes a follower's log
 
-	fetcher           *fetcher  // nil unless this broker is a follower; guarded by fetcherPool.mu
-	electionStopwatch stopwatch // how long an election has waited for absent replicas; see elections.trackWait
+	fetcher           *fetcher         // nil unless this broker is a follower; guarded by fetcherPool.mu
+	electionStopwatch stopwatch        // how long an election has waited for absent replicas; see elections.trackWait
+	upheld            upheldObjections // the objections of followers that have ended a leadership of this broker
 
 	gapList atomic.Pointer[gapList] // the last result of Replicas.Gaps, or nil
 }

@@ -18,7 +18,7 @@ import (
 //
 // Gracchus brokers use this API for two more purposes, which they mark with special values in LeaderEpoch. They ask any replica
 // for the end of its log (see package logend). And a leader's successor asks the leader to hand its leadership over (see
-// replica.HandOverEpoch).
+// replica.HandOverEpoch). With a tagged field, a follower objects to a truncation (see Replicas.HearObjections).
 func (h *replicaHandlers) offsetForLeaderEpoch(
 	ctx context.Context, r *server.Request, req *kmsg.OffsetForLeaderEpochRequest, resp *kmsg.OffsetForLeaderEpochResponse,
 ) error {
@@ -38,6 +38,10 @@ func (h *replicaHandlers) offsetForLeaderEpoch(
 	}
 	if limits := logend.LimitsIn(req); limits != nil && hasClusterAction && r.ServesBrokers() {
 		call.limitsErr = h.replicas.RaiseLimits(limits)
+	}
+	if objections := logend.ObjectionsIn(req); objections != nil && hasClusterAction && r.ServesBrokers() {
+		// The leader may wait for its disk, and the comparison of the logs needs further requests of this kind.
+		r.Yield(func() { call.objectionErrs = h.replicas.HearObjections(req.ReplicaID, objections) })
 	}
 	for i, t := range req.Topics {
 		outTopic := kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
@@ -69,6 +73,8 @@ type epochCall struct {
 	limitsErr        error           // why the offset limits in the request could not be stored; see logend.RaiseLimits
 	roles            roleWait        // waits until this broker learns of a new leader epoch; all partitions share its time limit
 	leadership       leadershipCheck // asks the in-sync replicas whether this broker still leads a partition
+
+	objectionErrs map[protocol.TopicPartition]error // the objections in the request that are not overruled
 }
 
 // answerPartition fills in the result for one partition.
@@ -90,6 +96,8 @@ func (c *epochCall) answerPartition(
 	switch {
 	case c.limitsErr != nil:
 		err = c.limitsErr
+	case c.objectionErrs[tp] != nil:
+		err = c.objectionErrs[tp]
 	case asksForLogEnd:
 		end, err = c.describeLog(tp, out)
 	case asksForHandOver && c.hasClusterAction && c.sender.ServesBrokers(): // only a broker may ask, on a connection for brokers
