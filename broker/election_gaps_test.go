@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"bytes"
 	"log/slog"
 	"slices"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
@@ -349,9 +351,11 @@ func (c *lostDisks) leaveOnlyReplicaBehind() {
 func (c *lostDisks) crashDuringSuccession(victim *simulator.Node) {
 	c.loseWhatOnlyTheISRHad()
 	successor := c.Nodes[2]
-	c.startInOrder(1, 2, 3)
+	c.startInOrder(1, 2)
+	c.start(successor) // without a wait, because the succession can be over when the start is
 	c.WithinEvery(100*time.Microsecond, electionTime, "broker 3 knows its gap", func() bool {
-		return successor.Broker().Parts().Store.Doubts.Evidence(simulator.MainPartition(0)).Limit > 0
+		doubts, _ := vfs.ReadFile(successor.Disk, "/a/gracchus-log-doubts.json", 1<<20)
+		return bytes.Contains(doubts, []byte(`"limits":{"t":{"0":`))
 	})
 	victim.PowerOff(c.Random(1))
 	c.startInOrder(victim.ID)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -38,6 +39,27 @@ func TestSetBack(t *testing.T) {
 			if end := c.Nodes[1].MainLog(0).EndOffset(); end != 700 {
 				c.Violation("the log continues at %d, want 700", end)
 			}
+		},
+		"the short log leads after a gap if all others are lost": func(c *lostDisks) {
+			c.setBackTo100(c.kill)
+			c.wipe(c.Nodes[1], "/a")
+			c.startInOrder(1)
+			c.awaitLeader(1)
+			c.startInOrder(3)
+			c.awaitOutdated(2)
+			c.kill(c.Nodes[2])
+			c.wipe(c.Nodes[2], "/a")
+			epoch := c.epochOfBroker1()
+			c.startInOrder(2, 3)
+			c.awaitLeader(1)
+			if c.epochOfBroker1() == epoch {
+				c.Violation("broker 1 leads again in epoch %d", epoch)
+			}
+			c.wantNextOffset(guessedGap, 21*guessedGap)
+		},
+		"only a replica may object": func(c *lostDisks) {
+			c.objectToBroker1(9)
+			c.writeUpTo(1, 11)
 		},
 		"a leader that has committed other records overrules": func(c *lostDisks) {
 			c.setMinInSync(1)
@@ -153,6 +175,20 @@ func (c *lostDisks) writeWithAcks1(leader int32, records int) {
 		return
 	}
 	c.wantNoError("write", resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
+}
+
+func (c *lostDisks) epochOfBroker1() int32 {
+	p, err := c.Nodes[0].Broker().Parts().Replicas.Partition(simulator.MainPartition(0))
+	c.must(err)
+	_, epoch := p.Leader()
+	return epoch
+}
+
+// objectToBroker1 claims that a broker has 500 committed records in partition 0.
+func (c *lostDisks) objectToBroker1(follower int32) {
+	log := logend.Log{End: logend.End{Offset: 500}, Committed: 500}
+	objections := logend.Objections{simulator.MainPartition(0): {LeaderEpoch: c.epochOfBroker1(), Log: log}}
+	c.Nodes[0].Broker().Parts().Replicas.HearObjections(follower, objections)
 }
 
 // awaitOutdated waits until broker 1 reports that it was set back, and waits for these brokers without a limit.

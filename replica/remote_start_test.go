@@ -143,6 +143,7 @@ func TestDivergenceBelowTheLocalStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.ask(time.Now())
+	c.isOverruled = true // the records are committed, so the follower has objected
 	f.applyData(c, &kmsg.FetchResponseTopicPartition{DivergingEpoch: kmsg.FetchResponseTopicPartitionDivergingEpoch{EndOffset: 50}})
 	if log.StartOffset() != 5 || log.EndOffset() != 5 || log.LostBelow() != 50 {
 		t.Fatalf("offsets %d to %d, lost below %d; want 5, 5 and 50", log.StartOffset(), log.EndOffset(), log.LostBelow())
