@@ -288,6 +288,9 @@ func (c *lostDisks) writeOnBroker1Alone() {
 	c.setMinInSync(1)
 	c.stopInOrder(3, 2)
 	c.Within(electionTime, "it is alone", func() bool { return len(c.partition(1).ISR) == 1 })
+	// A controller that ends before it has stored the admissions makes all departures void.
+	view := c.Nodes[0].Broker().Parts().View
+	c.Within(electionTime, "it is the controller", func() bool { return view.Snapshot().ControllerID() == 1 })
 	c.wantNextOffset(10, 10)
 }
 
