@@ -94,8 +94,8 @@ func (f *doubtsFile) read(dir *directory, fileID func(string) (string, error), d
 	if err != nil {
 		return fileContent{}, err
 	}
-	var saved savedDoubts
-	if err := json.Unmarshal(data, &saved); err != nil {
+	saved, err := parseDoubts(data)
+	if err != nil {
 		return fileContent{}, fmt.Errorf("%w: %w", errDoubtsFile, err)
 	}
 	if saved.Version != doubtsFileVersion {
@@ -108,11 +108,25 @@ func (f *doubtsFile) read(dir *directory, fileID func(string) (string, error), d
 	f.contentIsKnown = sameLock && len(logs) == 0 && saved.Format == storedFormat && saved.Directories == directories &&
 		len(saved.Offline) == 0
 	sameBoot := sameLock && f.ownLockID != "" // two unknown ids prove nothing
+	if !hasTrailer(data) { // the next write adds the checksum
+		f.contentIsKnown = false
+	}
 	otherBoot := !sameLock && f.ownLockID != "" && saved.Lock != ""
 	return fileContent{
 		logs: logs, sameBoot: sameBoot, directories: saved.Directories, mayLackDisk: saved.MayLackDisk,
 		showsRebootWithoutLimits: otherBoot && saved.Directories == 0, offline: saved.Offline,
 	}, nil
+}
+
+// parseDoubts checks the file's trailer, if it has one, and decodes the JSON before it.
+func parseDoubts(data []byte) (savedDoubts, error) {
+	text, err := cutTrailer(data, nil)
+	if err != nil {
+		return savedDoubts{}, err
+	}
+	var saved savedDoubts
+	err = json.Unmarshal(text, &saved)
+	return saved, err
 }
 
 // evidence returns the saved doubts. A file from before format 15 has no limits, so a proven loss then has no bound.
@@ -179,5 +193,5 @@ func (f *doubtsFile) write(dir *directory, content fileContent) error {
 	if err != nil {
 		return err
 	}
-	return vfs.WriteFileAtomic(dir.fs, dir.join(doubtsFileName), data)
+	return vfs.WriteFileAtomic(dir.fs, dir.join(doubtsFileName), appendTrailer(data))
 }

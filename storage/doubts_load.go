@@ -31,8 +31,8 @@ func (d *Doubts) load(l *loader, fileID func(path string) (string, error)) {
 	for dir := range d.dirs.online() {
 		file, err := dir.doubtsFile.read(dir, fileID, len(d.dirs))
 		if errors.Is(err, errDoubtsFile) {
-			dir.logger.Warn("a file is damaged; the logs in its directory are compared with other replicas before they lead",
-				"file", dir.join(doubtsFileName), "err", err)
+			dir.noteRepairedFile(doubtsFileName, err,
+				"The file is written anew. The logs in its directory are compared with other replicas before they lead.")
 		} else if err != nil {
 			dir.fail(err)
 		}

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -65,8 +64,7 @@ func (d *directory) historyOfDoubts() History {
 	if err != nil {
 		return SinceFormat14
 	}
-	var saved savedDoubts
-	if err := json.Unmarshal(data, &saved); err != nil || saved.Format > 0 {
+	if saved, err := parseDoubts(data); err != nil || saved.Format > 0 {
 		return SinceFormat14
 	}
 	return Formats10To13

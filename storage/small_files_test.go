@@ -33,7 +33,7 @@ type smallFilesWorld struct {
 }
 
 func smallFiles() []string {
-	return append(CheckpointFiles(), limitsFile, metaFile, metaCopyFile, tp(longTopic, 0).String()+"/partition.metadata")
+	return append(CheckpointFiles(), limitsFile, doubtsFileName, metaFile, metaCopyFile, tp(longTopic, 0).String()+"/partition.metadata")
 }
 
 func newSmallFilesWorld(t *testing.T, kill bool) *smallFilesWorld {

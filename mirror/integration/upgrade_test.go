@@ -43,6 +43,7 @@ func (s *site) stopAsFormat12() {
 	s.stop()
 	data, err := vfs.ReadFile(s.host.Disk, doubtsFile, 1<<20)
 	s.must(err)
+	data = bytes.TrimSpace(data) // the checksum
 	s.must(vfs.WriteFileAtomic(s.host.Disk, doubtsFile, bytes.Replace(data, []byte(`"format":14,`), nil, 1)))
 }
 
