@@ -42,6 +42,7 @@ jobs:
           - stress
           - walks
           - powerloss
+          - damage
           - hostile
           - memory
           - acls

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -38,9 +39,13 @@ const (
 )
 
 type powerRecord struct {
-	logPlace // the offset is -1 without an acknowledgement
-	value    string
+	logPlace   // the offset is -1 without an acknowledgement
+	key, value string
+	timestamp  time.Time
 }
+
+// powerKeys is the number of different keys.
+const powerKeys = 200
 
 type logPlace struct {
 	protocol.TopicPartition
@@ -75,10 +80,16 @@ func (b *powerBook) begin(w *powerWriter) (write *powerWrite, records []*kgo.Rec
 		write.state = writeInDoubt
 	}
 	for i, tp := range w.partitions {
-		value := fmt.Sprintf("%s/%d/%d", w.name, len(b.writes), i)
-		write.records = append(write.records, powerRecord{logPlace: logPlace{TopicPartition: tp, offset: -1}, value: value})
-		records = append(records, &kgo.Record{Topic: tp.Topic, Partition: tp.Partition, Value: []byte(value)})
-		b.byValue[value] = write
+		r := powerRecord{
+			logPlace:  logPlace{TopicPartition: tp, offset: -1},
+			key:       fmt.Sprint("key-", len(b.writes)%powerKeys),
+			value:     fmt.Sprintf("%s/%d/%d", w.name, len(b.writes), i),
+			timestamp: time.Now().Truncate(time.Millisecond),
+		}
+		write.records = append(write.records, r)
+		sent := &kgo.Record{Topic: tp.Topic, Partition: tp.Partition, Key: []byte(r.key), Value: []byte(r.value), Timestamp: r.timestamp}
+		records = append(records, sent)
+		b.byValue[r.value] = write
 	}
 	b.writes = append(b.writes, write)
 	return write, records
@@ -258,16 +269,28 @@ func (b *powerBook) counts() map[string]int {
 
 // powerLogs has what a new read_committed consumer finds.
 type powerLogs struct {
-	counts map[string]map[string]int // how often each topic has each value
+	counts    map[string]map[string]int // how often each topic has each value
+	records   map[logPlace]powerRecord
+	lastOfKey map[partitionKey]int64 // the offset of the last record with each key
 }
 
-func newPowerLogs() *powerLogs { return &powerLogs{counts: map[string]map[string]int{}} }
+type partitionKey struct {
+	protocol.TopicPartition
+	key string
+}
+
+func newPowerLogs() *powerLogs {
+	return &powerLogs{counts: map[string]map[string]int{}, records: map[logPlace]powerRecord{}, lastOfKey: map[partitionKey]int64{}}
+}
 
 func (l *powerLogs) add(r *kgo.Record) {
 	if l.counts[r.Topic] == nil {
 		l.counts[r.Topic] = map[string]int{}
 	}
 	l.counts[r.Topic][string(r.Value)]++
+	place := logPlace{TopicPartition: protocol.TopicPartition{Topic: r.Topic, Partition: r.Partition}, offset: r.Offset}
+	l.records[place] = powerRecord{logPlace: place, key: string(r.Key), value: string(r.Value), timestamp: r.Timestamp}
+	l.lastOfKey[partitionKey{place.TopicPartition, string(r.Key)}] = r.Offset
 }
 
 func (l *powerLogs) has(r powerRecord) bool { return l.counts[r.Topic][r.value] > 0 }

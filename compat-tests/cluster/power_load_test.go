@@ -15,7 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// powerWriter is a producer of TestPowerFailures. Each of its writes has one record for each of its partitions.
+// powerWriter is a producer of TestPowerFailures and TestDamagedDisks. Each of its writes has one record for each of its partitions.
 type powerWriter struct {
 	name          string // also the transactional id
 	partitions    []protocol.TopicPartition
@@ -28,23 +28,29 @@ type powerWriter struct {
 	stop   func() // ends it like a crash
 }
 
-func newPowerWriters(t *testing.T, addrs []string, book *powerBook, random *rand.Rand) []*powerWriter {
-	all := func(topics ...string) (partitions []protocol.TopicPartition) {
-		for _, topic := range topics {
-			for p := range int32(powerPartitions) {
-				partitions = append(partitions, protocol.TopicPartition{Topic: topic, Partition: p})
-			}
+// partitionsOfAll returns all partitions of some topics.
+func partitionsOfAll(topics ...string) (partitions []protocol.TopicPartition) {
+	for _, topic := range topics {
+		for p := range int32(powerPartitions) {
+			partitions = append(partitions, protocol.TopicPartition{Topic: topic, Partition: p})
 		}
-		return partitions
 	}
+	return partitions
+}
+
+func newPowerWriters() []*powerWriter {
 	version1 := []kgo.Opt{kgo.MaxVersions(harness.Version1Transactions())}
-	writers := []*powerWriter{
-		{name: "plain", partitions: all(eventsTopic, originalsTopic)},
-		{name: "mixed-v1", partitions: all(paymentsTopic, syncedTopic), transactional: true, options: version1},
-		{name: "mixed-v2", partitions: all(paymentsTopic, syncedTopic), transactional: true},
-		{name: "synced-v1", partitions: all(syncedTopic), transactional: true, options: version1},
-		{name: "synced-v2", partitions: all(syncedTopic), transactional: true},
+	return []*powerWriter{
+		{name: "plain", partitions: partitionsOfAll(eventsTopic, originalsTopic)},
+		{name: "mixed-v1", partitions: partitionsOfAll(paymentsTopic, syncedTopic), transactional: true, options: version1},
+		{name: "mixed-v2", partitions: partitionsOfAll(paymentsTopic, syncedTopic), transactional: true},
+		{name: "synced-v1", partitions: partitionsOfAll(syncedTopic), transactional: true, options: version1},
+		{name: "synced-v2", partitions: partitionsOfAll(syncedTopic), transactional: true},
 	}
+}
+
+// startWriters completes the writers, and starts them.
+func startWriters(t *testing.T, addrs []string, book *powerBook, random *rand.Rand, writers []*powerWriter) []*powerWriter {
 	for _, w := range writers {
 		w.t = t
 		w.book = book
@@ -57,8 +63,8 @@ func newPowerWriters(t *testing.T, addrs []string, book *powerBook, random *rand
 		if w.transactional {
 			w.options = append(w.options, kgo.TransactionalID(w.name), kgo.TransactionTimeout(2*powerPatience))
 		}
-		w.stop = func() {}
 		t.Cleanup(func() { w.stop() })
+		w.start()
 	}
 	return writers
 }

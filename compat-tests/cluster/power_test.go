@@ -67,6 +67,7 @@ type powerWorld struct {
 	random  *rand.Rand
 	site    *poweredSite
 	book    *powerBook
+	topics  []string
 	writers []*powerWriter
 	readers *readers
 	counts  map[string]int
@@ -75,26 +76,8 @@ type powerWorld struct {
 func startPowerWorld(t *testing.T, brokers int, random *rand.Rand) *powerWorld {
 	// A failure can take the record with which a member has left. Its successor then waits for the end of that session.
 	site := startPoweredSite(t, brokers, "group.min.session.timeout.ms=1000", fmt.Sprint("group.share.session.timeout.ms=", quickSession.Milliseconds()))
-	addrs := site.cluster.Addrs()
-	w := &powerWorld{t: t, random: random, site: site, book: newPowerBook(), readers: startReaders(t, addrs), counts: map[string]int{}}
-	createTopic := func(topic string, settings ...string) {
-		var replicas [][]int32
-		for range powerPartitions {
-			var ids []int32
-			for _, i := range random.Perm(brokers) {
-				ids = append(ids, int32(i+1))
-			}
-			replicas = append(replicas, ids)
-		}
-		createAssigned(t, w.readers.admin, topic, replicas, settings...)
-	}
-	createTopic(eventsTopic)
-	createTopic(paymentsTopic)
-	createTopic(syncedTopic, "flush.messages=1")
-	createTopic(copiesTopic)
-	createTopic("failed")
-	createTopic(originalsTopic, ".enable=true", ".failed.topic=failed", ".route."+copiesTopic+"=#")
-
+	w := newPowerWorld(t, site, random)
+	w.createTopic(syncedTopic, "flush.messages=1")
 	for _, name := range []string{"java", "franz", "librdkafka", "sarama", "kcat"} {
 		w.readers.add(&reader{group: name, client: name, topics: []string{eventsTopic, paymentsTopic, syncedTopic}, quick: true}, powerPartitions)
 	}
@@ -102,11 +85,33 @@ func startPowerWorld(t *testing.T, brokers int, random *rand.Rand) *powerWorld {
 		w.readers.add(&reader{group: name, client: name, topics: []string{eventsTopic}, quick: true}, powerPartitions)
 	}
 	w.readers.start(w.readers.all...)
-	w.writers = newPowerWriters(t, addrs, w.book, random)
-	for _, writer := range w.writers {
-		writer.start()
-	}
+	w.writers = startWriters(t, site.cluster.Addrs(), w.book, random, newPowerWriters())
 	return w
+}
+
+// newPowerWorld creates the topics that TestDamagedDisks has too.
+func newPowerWorld(t *testing.T, site *poweredSite, random *rand.Rand) *powerWorld {
+	w := &powerWorld{t: t, random: random, site: site, book: newPowerBook(), counts: map[string]int{}}
+	w.readers = startReaders(t, site.cluster.Addrs())
+	w.createTopic(eventsTopic)
+	w.createTopic(paymentsTopic)
+	w.createTopic(copiesTopic)
+	w.createTopic("failed")
+	w.createTopic(originalsTopic, ".enable=true", ".failed.topic=failed", ".route."+copiesTopic+"=#", "segment.bytes=1073741824")
+	return w
+}
+
+func (w *powerWorld) createTopic(topic string, settings ...string) {
+	var replicas [][]int32
+	for range powerPartitions {
+		var ids []int32
+		for _, i := range w.random.Perm(len(w.site.cluster.Members)) {
+			ids = append(ids, int32(i+1))
+		}
+		replicas = append(replicas, ids)
+	}
+	createAssigned(w.t, w.readers.admin, topic, replicas, settings...)
+	w.topics = append(w.topics, topic)
 }
 
 // fail causes one power failure, and starts everything again. The brokers need not be ready when it returns.
@@ -171,19 +176,22 @@ func (w *powerWorld) check() {
 		return w.book.checkProgress(w.writers)
 	})
 	sent := w.book.snapshot()
-	logs := w.readLogs(sent)
+	logs := w.readLogs(func(logs *powerLogs) error { return logs.checkHasLatest(sent) })
 	reports := w.takeReports()
 	w.complain(w.book.judge(sent, logs, reports))
+	w.checkReaders(logs)
+	w.counts["reports"] += len(reports)
+}
 
+func (w *powerWorld) checkReaders(logs *powerLogs) {
 	for _, r := range w.readers.all {
-		upTo(powerPatience).UntilNil(t, r.group+" has all records", func() error {
+		upTo(powerPatience).UntilNil(w.t, r.group+" has all records", func() error {
 			w.readers.readJournal()
 			return logs.checkDelivered(r)
 		})
 		w.complain(w.book.checkCommitted(r.group, r.got))
 		r.got = nil
 	}
-	w.counts["reports"] += len(reports)
 }
 
 func (w *powerWorld) complain(wrong []string) {
@@ -193,10 +201,10 @@ func (w *powerWorld) complain(wrong []string) {
 	}
 }
 
-// readLogs reads all topics from their beginnings, until it has what was acknowledged since the last failure, and the relay's copies.
-func (w *powerWorld) readLogs(sent powerSnapshot) *powerLogs {
+// readLogs reads all topics from their beginnings, until checkComplete succeeds and it has the relay's copies.
+func (w *powerWorld) readLogs(checkComplete func(*powerLogs) error) *powerLogs {
 	consumer := client(w.t, w.site.cluster.Addrs(), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond),
-		kgo.ConsumeTopics(eventsTopic, paymentsTopic, syncedTopic, originalsTopic, copiesTopic))
+		kgo.ConsumeTopics(w.topics...))
 	defer consumer.Close()
 	logs := newPowerLogs()
 	readUntil := func(what string, check func() error) {
@@ -209,7 +217,7 @@ func (w *powerWorld) readLogs(sent powerSnapshot) *powerLogs {
 			consumer.PollFetches(ctx).EachRecord(logs.add)
 		}
 	}
-	readUntil("all that was acknowledged after the failure can be read", func() error { return logs.checkHasLatest(sent) })
+	readUntil("all that must have survived can be read", func() error { return checkComplete(logs) })
 	originals := maps.Clone(logs.counts[originalsTopic])
 	readUntil("each original has a copy", func() error { return logs.checkCopied(originals) })
 	return logs

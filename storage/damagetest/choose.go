@@ -140,7 +140,7 @@ func pick[T any](rnd *rand.Rand, choices ...T) (none T) {
 }
 
 func (c *chooser) anyDamage() Damage {
-	switch n := c.rnd.IntN(20); {
+	switch n := c.rnd.IntN(22); {
 	case n < 7:
 		return c.flipBit(c.anyFile())
 	case n < 10:
@@ -253,8 +253,9 @@ func (c *chooser) olderDirectory(dir string) Damage {
 		return Damage{}
 	}
 	return Damage{
-		Path:  dir,
-		what:  fmt.Sprintf("the directory is set back to version %d", number+1),
-		apply: func() error { return older.putBack(c.FS, c.Dir, dir) },
+		Path:        dir,
+		IsDirectory: true,
+		what:        fmt.Sprintf("the directory is set back to version %d", number+1),
+		apply:       func() error { return older.putBack(c.FS, c.Dir, dir) },
 	}
 }

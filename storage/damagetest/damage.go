@@ -5,12 +5,16 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"strings"
 )
 
 // Damage is one change of a log directory.
 type Damage struct {
 	// Path is the file or directory, within the log directory.
 	Path string
+	// IsDirectory says that an older version replaces a whole directory.
+	IsDirectory bool
+
 	what string
 	// from is the first offset of the batches that are hit, and to the first offset after them. They are equal if none is known.
 	from, to int64
@@ -55,3 +59,8 @@ func (t Target) overwrite(name string, position int, data []byte, size int) erro
 
 // keepSize tells overwrite not to truncate the file.
 const keepSize = -1
+
+// IsAlarm reports whether a line of a broker's log says that it has found damage.
+func IsAlarm(line string) bool {
+	return strings.Contains(line, `msg="a file is damaged"`) || strings.Contains(line, `msg="a file was damaged"`)
+}

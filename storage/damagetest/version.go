@@ -16,7 +16,7 @@ import (
 const maxFileSize = 1 << 30
 
 // withoutContent lists the files whose bytes mean nothing. They are neither copied nor damaged.
-var withoutContent = []string{".lock", "gracchus-reserve"}
+var withoutContent = []string{".lock", "gracchus-reserve", "gracchus.sock"}
 
 // Version is a copy of a log directory. Its keys are paths within that directory.
 type Version map[string]file

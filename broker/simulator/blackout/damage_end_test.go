@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/storage/damagetest"
 )
 
 // readEndState adds what only runs with damage check.
@@ -31,7 +32,8 @@ func (s *damageSite) readEndState(auditor *client) (*endState, error) {
 			}
 		}
 		if !slices.Contains(s.damaged, n) {
-			end.falseAlarms = append(end.falseAlarms, slices.DeleteFunc(s.warningsOf(n), func(line string) bool { return !isAlarm(line) })...)
+			alarms := slices.DeleteFunc(s.warningsOf(n), func(line string) bool { return !damagetest.IsAlarm(line) })
+			end.falseAlarms = append(end.falseAlarms, alarms...)
 		}
 	}
 	return end, s.useIndexes(auditor, end)
@@ -87,10 +89,6 @@ func (s *damageSite) seek(auditor *client, leader int32, from place) (first int6
 	c.positions[from.Topic] = from.offset
 	err = c.fetch(leader, []string{from.Topic})
 	return first, err
-}
-
-func isAlarm(line string) bool {
-	return strings.Contains(line, `msg="a file is damaged"`) || strings.Contains(line, `msg="a file was damaged"`)
 }
 
 // warningsOf returns the warnings and errors of a broker. It leaves out repetitions.
