@@ -50,6 +50,11 @@
 // was missing (doubt.go). Its replica does not lead before it has compared the logs of all replicas (elections.go).
 // docs/design/elections.md has the rules.
 //
+// # How a damaged replica heals
+//
+// A leader whose log is damaged leaves the leadership to a replica that has the records (step_down.go). Leader or not, the replica
+// then copies the damaged offsets from the others (repairs.go). docs/design/damage.md has the reasons.
+//
 // # Parts
 //
 // [Replicas] and [Partition] consist of parts, which are their fields. A part does one job, such as tracking the followers, and

@@ -65,6 +65,9 @@ func (c *copier) truncateTo(log *commitlog.Log, leaderEpoch int32, offset int64)
 	if err := c.checkRestore(log, leaderEpoch, offset); err != nil {
 		return err
 	}
+	if err := log.VerifyEpochs(offset); err != nil { // a damaged list of epochs may be all that differs
+		return err
+	}
 	// Compaction may have removed older records in favour of those that go now. The leader still has the older ones, so this
 	// replica copies the whole log again. That would not help a mirror that discards records, because its leader does so too.
 	if log.Compactor.MayHaveUsed(offset) && !log.MirrorState().IsDiscarding() {

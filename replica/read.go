@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
@@ -53,6 +54,9 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 	}
 	if req.fromFollower() {
 		return p.readForFollower(r, &req, result)
+	}
+	if req.ReplicaID == logend.AnyReplica && !req.ReadCommitted && !req.WithoutGaps {
+		return p.readForRepair(log, &req, result)
 	}
 	return p.readForConsumer(log, &req, result)
 }
@@ -109,7 +113,8 @@ func (p *Partition) compareHistories(r *role, req ReadRequest, logStart int64) (
 			p.tp, req.Offset, logStart, kerr.OffsetOutOfRange)
 	}
 	if epoch < req.LastFetchedEpoch || end < req.Offset {
-		return Divergence{epoch, end}, nil
+		// The requester will truncate its log, so a damaged list of epochs must not decide.
+		return Divergence{epoch, end}, p.roleState.translateLogError(r.log.VerifyEpochs(end))
 	}
 	return noDivergence, nil
 }

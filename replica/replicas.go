@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -20,6 +21,8 @@ type Replicas struct {
 	mover     *mover       // moves partitions to other log directories
 	fetchers  *fetcherPool // copy partitions from their leaders; nil without peers
 	elections *elections   // decide whether a replica that may have lost records may lead; nil without peers
+	repairs   *repairs     // heal damaged logs
+	stepDowns *stepDowns   // give up the leaderships of damaged logs
 	tasks     async.Group
 
 	// The parts share these.
@@ -74,6 +77,7 @@ func New(cfg Config, store *storage.Store, view *cluster.View) (*Replicas, error
 		logger:              cfg.Logger,
 		received:            make(chan struct{}),
 	}
+	r.addRepairParts(cfg)
 	store.Monitor.OnDirFailure(r.Roles.dirFailed)
 	store.Monitor.OnStall(r.Roles.onStallOrRecovery)
 	store.OnFlush(r.flushed)
@@ -113,11 +117,25 @@ func (r *Replicas) addPeerParts(cfg Config) {
 	r.SetFetchers(cfg.Replication.Fetchers)
 }
 
-// Start starts the background work: syncing partitions with flush.messages, copying the
+// addRepairParts creates the parts that deal with damaged logs.
+func (r *Replicas) addRepairParts(cfg Config) {
+	r.repairs = &repairs{
+		shared: r.shared, damage: &r.store.Damage, table: r.table, peers: cfg.Peers, logger: cfg.Logger,
+		wakeup: make(chan struct{}, 1), failed: map[protocol.TopicPartition]*failedRepair{},
+	}
+	r.stepDowns = &stepDowns{
+		roles: &r.Roles, repairs: r.repairs, wakeup: make(chan struct{}, 1), handled: map[protocol.TopicPartition]time.Time{},
+	}
+	r.store.Damage.OnFound(func() { async.Signal(r.stepDowns.wakeup) })
+}
+
+// Start starts the background work: syncing partitions with flush.messages, repairing damaged logs, copying the
 // partitions that this broker follows, and checking the ISRs of those that it leads.
 func (r *Replicas) Start(context.Context) error {
 	r.shared.syncer.start()
 	r.mover.start()
+	r.tasks.Go(r.stepDowns.run)
+	r.tasks.Go(r.repairs.run)
 	if r.fetchers != nil {
 		r.fetchers.start()
 		r.tasks.Go(r.checkISRs)

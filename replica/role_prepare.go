@@ -58,6 +58,9 @@ func (r *Roles) prepareRole(
 	case err != nil:
 		return nil, err
 	}
+	if current.log == nil && log.Config().MirrorState == "" { // a mirror's batches have the epochs of another cluster
+		log.DistrustEpochsAbove(c.LeaderEpoch)
+	}
 	next := r.newRole(c, current, log)
 	if c.Leader != r.shared.broker {
 		return r.prepareFollower(c, current, next), nil

@@ -94,7 +94,7 @@ func (p *partition) bytesAhead(enough int64) int64 {
 	}
 	end := offsets.Last + 1
 	const atLeastOneBatch = true
-	r, err := log.Reader.Read(offsets.First, math.MaxInt32, end, atLeastOneBatch)
+	r, err := log.Reader.Read(offsets.First, int32(min(enough, math.MaxInt32)), end, atLeastOneBatch)
 	defer r.Release() // does nothing if r has no file, so it is safe after an error
 	if err != nil {   // for example, the records are only in tiered storage
 		return enough

@@ -90,7 +90,7 @@ func (p *partition) readKeysForPeek(ctx context.Context) {
 	}
 }
 
-// openAt opens the batches from an offset on: the rest of a local segment, or some batches in tiered storage.
+// openAt opens the batches from an offset on: some batches of a local segment, or some batches in tiered storage.
 func (sc *batchScanner) openAt(offset int64) (err error) {
 	sc.openRange, err = sc.log.Reader.ReadAll(sc.cursor, offset, sc.upTo)
 	if err == nil {

@@ -26,12 +26,13 @@ type asideFiles struct {
 }
 
 // AsideFiles returns the files with records that were set aside in the online directories. It does not access a disk.
+// It leaves out damaged bytes, because the reports of damage cover those.
 func (ds Directories) AsideFiles() []AsideFile {
 	var all []AsideFile
 	for d := range ds.online() {
 		all = append(all, d.aside.list()...)
 	}
-	return all
+	return slices.DeleteFunc(all, func(f AsideFile) bool { return f.Damaged })
 }
 
 // load finds the files from before the broker's start. It changes nothing on the disk.
@@ -42,7 +43,7 @@ func (a *asideFiles) load() error {
 	}
 	for _, e := range entries {
 		name, unfinished := strings.CutSuffix(e.Name(), unfinishedSuffix) // a copy has this suffix until it is complete
-		if !strings.HasPrefix(name, asidePrefix) || e.IsDir() {
+		if e.IsDir() {
 			continue
 		}
 		f, ok := ParseAsidePath(a.dir.join(name))

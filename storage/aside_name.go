@@ -16,6 +16,7 @@ import (
 
 const (
 	asidePrefix      = "gracchus-aside."
+	damagedPrefix    = "gracchus-damaged." // in place of asidePrefix, for bytes that have failed a check
 	asideSuffix      = ".log"
 	unfinishedSuffix = ".tmp" // follows asideSuffix while a copy is written
 	asideTimeLayout  = "20060102T150405.000Z"
@@ -46,18 +47,26 @@ func asideName(batches commitlog.Removed, at time.Time) string {
 	stamp := at.UTC().Format(asideTimeLayout)
 	tail := fmt.Sprintf("-%d.%020d-%d.%s%s", batches.Partition.Partition, batches.First, batches.Last, stamp, asideSuffix)
 	topic := batches.Partition.Topic
-	room := maxDirName - len(asidePrefix) - len(tail) - len(unfinishedSuffix) // maxDirName limits the names of files too
-	return asidePrefix + topic[:min(len(topic), room)] + tail
+	prefix := asidePrefix
+	if batches.Damaged {
+		prefix = damagedPrefix
+	}
+	room := maxDirName - len(prefix) - len(tail) - len(unfinishedSuffix) // maxDirName limits the names of files too
+	return prefix + topic[:min(len(topic), room)] + tail
 }
 
 // ParseAsidePath parses the name of an AsideFile. It sets all fields except the size, Removed.Bytes. ok is false for other files.
 func ParseAsidePath(path string) (f AsideFile, ok bool) {
 	rest, hasPrefix := strings.CutPrefix(filepath.Base(path), asidePrefix)
+	isDamaged := false
+	if !hasPrefix {
+		rest, isDamaged = strings.CutPrefix(rest, damagedPrefix)
+	}
 	rest, hasSuffix := strings.CutSuffix(rest, asideSuffix)
 	// rest is PARTITION.OFFSETS.TIME. Both a topic's name and the time can contain dots, so parse from the end, where the time
 	// has a fixed length. timeDot and offsetsDot are the positions of the dots before these two parts.
 	timeDot := len(rest) - len(asideTimeLayout) - 1
-	if !hasPrefix || !hasSuffix || timeDot < 0 || rest[timeDot] != '.' {
+	if !hasPrefix && !isDamaged || !hasSuffix || timeDot < 0 || rest[timeDot] != '.' {
 		return AsideFile{}, false
 	}
 	at, err := time.Parse(asideTimeLayout, rest[timeDot+1:])
@@ -73,7 +82,7 @@ func ParseAsidePath(path string) (f AsideFile, ok bool) {
 	if !isPartition || !hasOffsets {
 		return AsideFile{}, false
 	}
-	return AsideFile{Removed: commitlog.Removed{Partition: tp, First: first, Last: last}, Path: path, Time: at}, true
+	return AsideFile{Removed: commitlog.Removed{Partition: tp, First: first, Last: last, Damaged: isDamaged}, Path: path, Time: at}, true
 }
 
 func parseOffsetRange(s string) (first, last int64, ok bool) {

@@ -50,6 +50,10 @@ func (w asideWriter) Move(batches commitlog.Removed, path string) error {
 // finish makes the name of a new file durable, and lists and logs the file. err is the result of creating the file.
 func (w asideWriter) finish(f AsideFile, err error) error {
 	logger := w.dir.logger.With("partition", f.Partition.String(), "first", f.First, "last", f.Last, "bytes", f.Bytes)
+	if vfs.IsNoSpace(err) && f.Damaged {
+		logger.Warn("no room to set damaged bytes aside", "dir", w.dir.path, "err", err)
+		return nil
+	}
 	if vfs.IsNoSpace(err) {
 		logger.Error("no room to set aside the records that a truncation below the high watermark removes: this replica loses them",
 			"dir", w.dir.path, "err", err)
@@ -62,6 +66,10 @@ func (w asideWriter) finish(f AsideFile, err error) error {
 		return err
 	}
 	w.dir.aside.add(f)
+	if f.Damaged {
+		logger.Warn("set damaged bytes aside", "file", f.Path, "until", f.Expires().Format(time.RFC3339))
+		return nil
+	}
 	logger.Warn("set aside the records that a truncation below the high watermark removes; read them with: gracchus log dump "+f.Path,
 		"until", f.Expires().Format(time.RFC3339))
 	return nil

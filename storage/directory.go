@@ -48,6 +48,7 @@ type directory struct {
 	// These fields serve the start and the stop of the store, and the placement of partitions.
 	lastStopClean  bool         // the clean-shutdown marker existed at the start
 	age            directoryAge // whether the directory was set back to an older state
+	sameBoot       bool         // the host has not rebooted since the last start
 	loaded         atomic.Bool  // every log has been opened
 	tainted        atomic.Bool  // a log could not be opened or closed, so no clean-shutdown marker may be written
 	releaseOnce    sync.Once    // makes sure that d.lock is closed only once

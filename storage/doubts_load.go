@@ -73,7 +73,7 @@ func (l *loader) examine(pl *partitionLog, earlier Evidence, mayHaveLostWrites b
 	if pl.dir.age.isSetBack {
 		return earlier.merge(outdated)
 	}
-	checkpointed := l.checkpointedEnd(pl.dir, pl.tp)
+	checkpointed := max(l.checkpointedEnd(pl.dir, pl.tp), pl.log.LostBelow())
 	found := Evidence{AfterReboot: mayHaveLostWrites}
 	switch {
 	case pl.log.EndOffset() < checkpointed:

@@ -38,6 +38,10 @@ func (s *Store) Load(ctx context.Context, topicConfig func(topic string) *config
 	if err := l.plan(ctx, s.Directories, all); err != nil {
 		return err
 	}
+	for d := range s.Directories.online() {
+		file, _ := d.doubtsFile.read(d, s.cfg.FileID, len(s.Directories)) // loadDoubts handles an error
+		d.sameBoot = file.sameBoot
+	}
 	s.Placement.setMissing(l.findMissing())
 	stopReport := s.reportProgress(l)
 	err = l.openAll(ctx, l.open)

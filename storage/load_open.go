@@ -94,6 +94,7 @@ func (f *foundDir) logOptions(offsets *checkpointOffsets) commitlog.Options {
 	start, hasStart := offsets[logStarts][f.tp]
 	return commitlog.Options{
 		Clean:            f.dir.lastStopClean,
+		KeptWrites:       f.dir.sameBoot,
 		RecoveryPoint:    offsets[recoveryPoints][f.tp],
 		StartOffset:      start,
 		HasStartOffset:   hasStart,

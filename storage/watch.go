@@ -92,6 +92,9 @@ func (w *watchedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File,
 	if err != nil {
 		return nil, err
 	}
+	if flag&vfs.Uncached != 0 { // a sector that a check cannot read is damage, and need not take the whole directory offline
+		return f, nil
+	}
 	if osf, ok := f.(vfs.OSFiler); ok {
 		return &watchedOSFile{watchedFile{File: f, dirFS: w, hasRecords: holdsRecords(name)}, osf}, nil
 	}

@@ -48,7 +48,12 @@ func (c *copier) copyNext(ctx context.Context, r *round, whole bool) (copied boo
 	if s == nil { // the records were deleted during the wait, or err says why they cannot be described
 		return false, err
 	}
-	if err := c.upload(ctx, r, s, files); err != nil {
+	yieldToProducers := uploadPause(ctx, s, r.log.EndOffset, r.segmentStore.copiers, r.segmentStore.producers)
+	// Local retention deletes the segment on all replicas once it is uploaded, so the copy must be intact.
+	if err := files.Verify(yieldToProducers); err != nil {
+		return false, localError(err)
+	}
+	if err := c.upload(bucket.WithPause(ctx, yieldToProducers), r, s, files); err != nil {
 		return false, err
 	}
 	err = c.finishUpload(ctx, r)
@@ -110,8 +115,7 @@ func describe(r *round, files *commitlog.SealedFiles) (*remote.Segment, error) {
 
 // upload stores the files of the segment s. Depending on the result, s becomes c.storedUpload or c.failedUpload.
 func (c *copier) upload(ctx context.Context, r *round, s *remote.Segment, files *commitlog.SealedFiles) error {
-	yieldToProducers := uploadPause(ctx, s, r.log.EndOffset, r.segmentStore.copiers, r.segmentStore.producers)
-	custom, err := r.segmentStore.upload(bucket.WithPause(ctx, yieldToProducers), s, objects.Files{
+	custom, err := r.segmentStore.upload(ctx, s, objects.Files{
 		Log:         files.Log,
 		OffsetIndex: files.OffsetIndex,
 		TimeIndex:   files.TimeIndex,

@@ -122,7 +122,7 @@ func (l *link) write(ctx context.Context, c *call) {
 // With that id and the permission ClusterAction, the sending broker needs no ACL on the topic, and its requests count against no quota.
 func (l *link) clientID() string {
 	switch l.key.purpose {
-	case ForRelay, ForRelayRetries, ForRelayReads, ForRemoteMetadataWrites:
+	case ForRelay, ForRelayRetries, ForRelayReads, ForRemoteMetadataWrites, ForRepair:
 		return protocol.RelayClientID
 	default:
 		return l.pool.cfg.ClientID

@@ -72,6 +72,8 @@ const (
 	ForTransactionInquiries
 	// ForTransactionSyncs is for the requests to sync the offsets that a transaction commits.
 	ForTransactionSyncs
+	// ForRepair is for the fetches with which a damaged replica copies records from another one.
+	ForRepair
 )
 
 // ForAddPartitions is for the requests with which a leader adds its partitions to transactions. Such a request may wait for

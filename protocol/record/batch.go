@@ -216,3 +216,14 @@ func (b Batch) putProducer(id int64, epoch int16, sequence int32) {
 	wire.PutInt16(b[posProducerEpoch:], epoch)
 	wire.PutInt32(b[posBaseSequence:], sequence)
 }
+
+// BeginsIntact reports whether data begins with a whole batch or message of any format that has the right checksum.
+func BeginsIntact(data []byte) bool {
+	entry, _, err := NextEntry(data)
+	if err != nil {
+		return false
+	}
+	sum, covered := NewChecksum(entry)
+	_, _ = sum.Write(entry[covered:]) // never fails
+	return sum.Check() == nil
+}

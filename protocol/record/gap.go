@@ -34,3 +34,11 @@ const MaxGapOffsets = 1 << 43
 // MayHideSynced reports whether a gap may cover records that were synced, as after an unclean election or the loss of a disk.
 // A smaller gap ends at the offset limit of a replica that had all committed records, and that replica still has what it has synced.
 func (b Batch) MayHideSynced() bool { return b.LastOffsetDelta() >= GuessedGapOffsets-1 }
+
+// Filler builds an empty batch for this many offsets, like those that compaction leaves. It has base offset 0 and no leader epoch.
+func Filler(offsets int32, timestamp int64) Batch {
+	b := Gap(offsets)
+	wire.PutInt64(b[posMaxTimestamp:], timestamp)
+	b.updateCRC()
+	return b
+}

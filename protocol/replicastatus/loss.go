@@ -96,4 +96,6 @@ const (
 	MissingLog Cause = "missing-log"
 	// ShortLog means that a log has lost its end without a reboot.
 	ShortLog Cause = "short-log"
+	// DamagedLog means that no replica had the records intact, and an operator has skipped them. There is no gap.
+	DamagedLog Cause = "damaged-log"
 )

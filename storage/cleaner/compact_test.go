@@ -3,11 +3,12 @@ package cleaner
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"log/slog"
 	"math"
-	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -506,13 +507,11 @@ func TestUncleanable(t *testing.T) {
 		fill(t, log)
 		logs = append(logs, log)
 	}
-	f, err := fsys.OpenFile("/data/t1-0/00000000000000000000.log", os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.WriteAt([]byte("x"), record.HeaderSize+8); err != nil { // in the first value
-		t.Fatal(err)
-	}
+	changeFirstBatch(t, fsys, "t1-0", func(b record.Batch) {
+		b[record.HeaderSize] = 0x7e // the first record is longer than its batch
+		const posCRC, posAttributes = 17, 21
+		binary.BigEndian.PutUint32(b[posCRC:], crc32.Checksum(b[posAttributes:], crc32.MakeTable(crc32.Castagnoli)))
+	})
 	var out bytes.Buffer
 	c := newCleaner(Config{}, slog.New(slog.NewTextHandler(&out, nil)), logs...)
 	compactions := 0
@@ -525,8 +524,8 @@ func TestUncleanable(t *testing.T) {
 		t.Errorf("%d compactions, cleaned offsets %d, %d and %d; want 2 and no compaction of the second log", compactions, logs[0].Compactor.CleanedOffset(), logs[1].Compactor.CleanedOffset(), logs[2].Compactor.CleanedOffset())
 	}
 	status := c.Status()
-	if len(status.Uncleanable) != 1 || status.Uncleanable[0].Partition.Topic != "t1" || !strings.Contains(status.Uncleanable[0].Err.Error(), "stored checksum") || status.Uncleanable[0].Since.IsZero() {
-		t.Errorf("status %+v, want t1-0 uncleanable because of its checksum", status)
+	if len(status.Uncleanable) != 1 || status.Uncleanable[0].Partition.Topic != "t1" || !strings.Contains(status.Uncleanable[0].Err.Error(), "record") || status.Uncleanable[0].Since.IsZero() {
+		t.Errorf("status %+v, want t1-0 uncleanable because of its record", status)
 	}
 	if text := out.String(); strings.Count(text, "level=ERROR") != 1 || !strings.Contains(text, "partition=t1-0") {
 		t.Errorf("log lines %s, want one error about t1-0", text)
@@ -539,6 +538,46 @@ func TestUncleanable(t *testing.T) {
 	c.CompactNext(t.Context())
 	if n := len(c.Status().Uncleanable); n != 0 {
 		t.Errorf("%d deleted logs are listed as uncleanable", n)
+	}
+}
+
+func changeFirstBatch(t *testing.T, fsys vfs.FS, partition string, change func(record.Batch)) {
+	t.Helper()
+	path := "/data/" + partition + "/00000000000000000000.log"
+	data, err := vfs.ReadFile(fsys, path, 1<<20)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, _, err := record.Next(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	change(b)
+	if err := vfs.WriteFile(fsys, path, data, true); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Compaction passes no damage on, even outside of the checksum. It waits for the repair, and not for a restart.
+func TestDamagedLogIsNotCompacted(t *testing.T) {
+	for name, change := range map[string]func(record.Batch){
+		"value":        func(b record.Batch) { b[record.HeaderSize+8] ^= 1 },
+		"base offset":  func(b record.Batch) { b.SetBaseOffset(1) },
+		"leader epoch": func(b record.Batch) { b.SetLeaderEpoch(b.LeaderEpoch() + 4) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			fsys := vfstest.NewMem()
+			log := openLog(t, fsys, "t", compacted(nil))
+			put(t, log, one(t, "a", "a1"))
+			put(t, log, one(t, "a", "a2"))
+			fill(t, log)
+			changeFirstBatch(t, fsys, "t-0", change)
+			c := newCleaner(Config{}, nil, log)
+			c.CompactNext(t.Context())
+			if cleaned := log.Compactor.CleanedOffset(); cleaned != -1 || !log.Damaged() || len(c.Status().Uncleanable) > 0 {
+				t.Errorf("cleaned offset %d, damage %v, status %+v; want only damage", cleaned, log.Damage(), c.Status())
+			}
+		})
 	}
 }
 

@@ -142,8 +142,8 @@ func (c *Cleaner) fail(log *commitlog.Log, err error, now time.Time, limits conf
 		c.logger.Debug("a compaction was abandoned", "partition", partition, "err", err)
 	case vfs.IsNoSpace(err):
 		c.logger.Warn("the disk is too full to compact a log", "partition", partition, "err", err)
-	case errors.Is(err, kerr.KafkaStorageError):
-		// The disk has failed or the log was deleted meanwhile. Both are handled elsewhere.
+	case errors.Is(err, kerr.KafkaStorageError), errors.Is(err, commitlog.ErrDamaged):
+		// The disk has failed, or the log is damaged or was deleted meanwhile. All that is handled elsewhere.
 		c.logger.Debug("a compaction was abandoned", "partition", partition, "err", err)
 	default:
 		c.compactor.update(log, func(s *state) {

@@ -42,7 +42,6 @@ type pass struct {
 	// keys has the newest offset of each key. It covers the dirty part up to the offset keys.last, which keys.extendTo raises.
 	keys        *keyMap
 	batchFilter record.Compactor // decodes batches, and encodes them again without some records
-	in          []byte           // buffer for reading segments
 	out         []byte           // batches that wait to be written
 	unthrottled int              // bytes since the last call of the throttle
 
@@ -76,7 +75,7 @@ func newPass(c candidate, limits config.Cleaner, t *throttle, now time.Time) *pa
 // run compacts the log. The optional callback beforeReplace is called once the log is durable, and before any segment is replaced.
 // If ctx ends, run returns early, and the segments that it has finished stay.
 //
-// Three errors have a cause outside of the log: errPolicyChanged, commitlog.ErrCompactionObsolete and kerr.KafkaStorageError.
+// Four errors may go away: errPolicyChanged, commitlog.ErrCompactionObsolete, commitlog.ErrDamaged and kerr.KafkaStorageError.
 // Any other error means that the log's content cannot be compacted.
 func (p *pass) run(ctx context.Context, beforeReplace func(*commitlog.Log) error) (Stats, error) {
 	startedAt := time.Now()
@@ -126,21 +125,15 @@ func (p *pass) maxDecompressedSize(b record.Batch) int {
 }
 
 // eachBatch calls visit for each batch of a segment, with the batch's last offset, until visit returns false or an error.
-// It begins at or before the batch that contains offset.
+// It begins at the first batch that ends at or after offset.
 func (p *pass) eachBatch(
 	ctx context.Context, s commitlog.Sealed, offset int64, visit func(b record.Batch, last int64) (more bool, err error),
 ) error {
-	r, err := s.Open(offset, p.chunkBytes(), p.in)
+	r, err := s.Open(offset, p.chunkBytes())
 	if err != nil {
 		return err
 	}
-	defer func() {
-		r.Close()
-		p.in = r.Buffer()
-		if cap(p.in) > 2*p.chunkBytes() {
-			p.in = nil // it grew for a large batch
-		}
-	}()
+	defer r.Close()
 	for {
 		b, last, err := r.Next()
 		if errors.Is(err, io.EOF) {
@@ -159,7 +152,7 @@ func (p *pass) eachBatch(
 }
 
 // chunkBytes returns how many bytes are read or written at once. Each thread gets an equal share of IOBytes, and divides it
-// between its two buffers, in and out.
+// between its two buffers, for reading and for writing.
 func (p *pass) chunkBytes() int {
 	return max(p.limits.IOBytes/max(p.limits.Threads, 1)/2, minChunk)
 }

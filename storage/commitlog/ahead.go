@@ -20,12 +20,12 @@ const (
 func (s *segment) allocateAhead(file vfs.File, n, segmentBytes int64) {
 	size := s.size.Load()
 	ahead := min(size/4, maxAhead)
-	if n < largeAppend || ahead < minAhead || size+n <= s.allocated {
+	if n < largeAppend || ahead < minAhead || size+n <= int64(s.allocated) {
 		return
 	}
 	if a, ok := file.(vfs.AheadAllocator); ok {
-		s.allocated = min(size+n+ahead, segmentBytes)
-		a.AllocateAhead(size, s.allocated-size)
+		s.allocated = int32(min(size+n+ahead, segmentBytes))
+		a.AllocateAhead(size, int64(s.allocated)-size)
 	}
 }
 

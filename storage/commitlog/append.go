@@ -145,4 +145,5 @@ type batchRange struct {
 	firstEpoch     int32
 	maxTimestamp   int64
 	bytes          int
+	hasHole        bool // between two of the batches
 }

@@ -111,7 +111,8 @@ func (s *segment) needsRollForCopy(r *Range, lastOffset int64) (bool, error) {
 func (a *appender) noteCopied(s *segment, file vfs.File, from, to int64) (end int64, err error) {
 	s.synced = false
 	interval := a.cfg.Load().IndexIntervalBytes
-	last := a.offsets.end.Load() - 1
+	last := max(a.offsets.end.Load(), s.base) - 1
+	hasHole := false
 	sc := scan(file, from, to)
 	defer sc.close()
 	end = from
@@ -126,11 +127,20 @@ func (a *appender) noteCopied(s *segment, file vfs.File, from, to int64) (end in
 		if err := checkOffsets(s.base, last, h); err != nil {
 			return end, a.status.fail("copying", err)
 		}
-		if err := a.noteCopiedBatch(s, file, h, &sc, interval); err != nil {
+		if err := s.addToIndexes(h, last+1, interval); err != nil {
 			return end, a.status.fail("copying", err)
 		}
+		if err := a.noteCopiedBatch(s, file, h, &sc); err != nil {
+			return end, a.status.fail("copying", err)
+		}
+		hasHole = hasHole || h.followsHole(last+1)
 		last = h.last
 		end = h.position + h.size
+	}
+	if hasHole {
+		if err := a.dir.noteHoles(last + 1); err != nil && !vfs.IsNoSpace(err) { // a recovery would only copy a batch again
+			return end, a.status.fail("copying", err)
+		}
 	}
 	a.producers.updateFirstUnstable()
 	s.size.Store(end)
@@ -138,12 +148,9 @@ func (a *appender) noteCopied(s *segment, file vfs.File, from, to int64) (end in
 	return end, nil
 }
 
-// noteCopiedBatch adds one batch to the indexes, to the cache of the newest batches (tail), and to the producers' state.
-func (a *appender) noteCopiedBatch(s *segment, file vfs.File, h header, sc *scanner, interval int32) error {
-	if err := s.addToIndexes(h, interval); err != nil {
-		return err
-	}
-	a.tail.add(s, h)
+// noteCopiedBatch adds one batch to the cache of the newest batches (tail), and to the producers' state.
+func (a *appender) noteCopiedBatch(s *segment, file vfs.File, h header, sc *scanner) error {
+	a.reader.tail.add(s, h)
 	if h.magic < 2 { // the old message formats have no producers
 		return nil
 	}

@@ -100,7 +100,9 @@ func checkBatches(batches []byte, leaderEpoch int32) (batchRange, error) {
 			span.first = h.base
 			span.firstBatchLast = h.last
 			span.firstEpoch = h.epoch
+			span.last = h.base - 1
 		}
+		span.hasHole = span.hasHole || h.followsHole(span.last+1)
 		span.last = h.last
 		span.maxTimestamp = max(span.maxTimestamp, h.maxTimestamp)
 		span.bytes += len(b)

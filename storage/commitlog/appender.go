@@ -17,7 +17,7 @@ import (
 // state of its files is unknown.
 type appender struct {
 	*core               // the state that all parts of a log share: mu, status, segments, offsets and more
-	tail      *tail     // the locations of the newest batches, which save readers a look-up in the index
+	reader    *Reader   // learns which batches are the newest, and where they are
 	metadata  *Metadata // the topic id and the leader epochs
 	producers *Producers
 	flusher   *Flusher
@@ -52,6 +52,11 @@ func (a *appender) write(batches []byte, span batchRange, p Priority) (AppendInf
 	}
 	s := a.segments.active()
 	position := s.size.Load()
+	if span.hasHole || span.first > a.offsets.end.Load() {
+		if err := a.dir.noteHoles(span.last + 1); err != nil {
+			return AppendInfo{}, a.status.failUnlessFull("noting a hole", err)
+		}
+	}
 	if err := a.writeToFile(s, batches, position, p); err != nil {
 		return AppendInfo{}, err
 	}
@@ -59,6 +64,7 @@ func (a *appender) write(batches []byte, span batchRange, p Priority) (AppendInf
 	if err != nil {
 		return AppendInfo{}, err
 	}
+	a.reader.newest.noteAppend(a.offsets.end.Load())
 	// These two stores make the batches visible to readers.
 	s.size.Store(position + int64(len(batches)))
 	a.offsets.end.Store(span.last + 1)
@@ -108,15 +114,17 @@ func (a *appender) updateState(s *segment, batches []byte, position int64) (reco
 		s.firstAppendMS = time.Now().UnixMilli()
 	}
 	transactional := false
+	due := max(a.offsets.end.Load(), s.base)
 	for rest := batches; len(rest) > 0; {
 		h, b, next, err := splitBatch(rest)
 		if err != nil {
 			return 0, a.status.fail("append", err) // not reached: the batches were checked
 		}
 		h.position = position
-		if err := s.addToIndexes(h, cfg.IndexIntervalBytes); err != nil {
+		if err := s.addToIndexes(h, due, cfg.IndexIntervalBytes); err != nil {
 			return 0, a.status.fail("writing an index", err)
 		}
+		due = h.nextOffset()
 		if h.magic < 2 { // the old formats have no leader epochs, and Kafka then also drops the known ones
 			records++
 			if err := a.metadata.clearEpochsOrFail(); err != nil {
@@ -133,7 +141,7 @@ func (a *appender) updateState(s *segment, batches []byte, position int64) (reco
 			}
 			transactional = transactional || batch.IsTransactional()
 		}
-		a.tail.add(s, h)
+		a.reader.tail.add(s, h)
 		position += h.size
 		rest = next
 	}

@@ -23,6 +23,7 @@ type Removed struct {
 	Partition   protocol.TopicPartition
 	First, Last int64 // offsets
 	Bytes       int64
+	Damaged     bool // the bytes have failed a check, so they need not be whole batches
 }
 
 // SetAsideAndTruncateTo is like TruncateTo. But if it removes a committed record, it passes all removed records to [Options.Aside],
@@ -70,7 +71,7 @@ func (l *Log) truncateSettingAside(offset, firstAside, committed int64) error {
 	// only a part of it is set aside.
 	oldest := affected[0]
 	if !losesAll || firstAside != oldest.base {
-		if err := oldest.copyAside(l.aside, toMove[oldest], firstAside); err != nil {
+		if err := l.copyAside(oldest, toMove[oldest], firstAside); err != nil {
 			return l.status.storageError("setting records aside", err)
 		}
 		delete(toMove, oldest)
@@ -113,17 +114,18 @@ func (l *Log) describeRemoved(list []*segment) map[*segment]Removed {
 }
 
 // copyAside copies the batch that contains the offset first, and all later batches of the segment. batches describes the whole segment.
-func (s *segment) copyAside(aside Aside, batches Removed, first int64) error {
-	h, found, err := s.findByOffset(first, batches.Bytes) // h is the header of that batch
+func (l *Log) copyAside(s *segment, batches Removed, first int64) error {
+	end, position, err := l.endAfterTruncation(s, first)
 	if err != nil {
 		return err
 	}
-	if !found { // the segment has no batch from there on
-		return nil
+	size, err := s.file.size() // a damaged file may be shorter than the segment
+	batches.First = end        // the batch may begin before first
+	batches.Bytes = min(batches.Bytes, size) - position
+	if err != nil || batches.Bytes <= 0 { // the segment has no batch from there on
+		return err
 	}
-	batches.First = min(first, h.base) // the batch may begin before first
-	batches.Bytes -= h.position
-	return s.file.with(func(file vfs.File) error { return aside.Copy(batches, file, h.position) })
+	return s.file.with(func(file vfs.File) error { return l.aside.Copy(batches, file, position) })
 }
 
 // moveAside passes the segment's file to aside, which may rename it. The segment is no longer in the list.

@@ -27,14 +27,13 @@ type Compactor struct {
 	flusher   *Flusher
 	deleted   *deletedFiles
 
-	cleaned     atomic.Int64 // notCleaned, or at most the end offset; changed with mu held
-	pauseCalled atomic.Bool  // true from Pause until Resume; set with syncMu held
-	truncations int64        // the number of truncations, each of which ends a Compaction; guarded by mu
+	replacing   atomic.Bool // a Replacement exists; two would use the same files
+	pauseCalled atomic.Bool // true from Pause until Resume; set with syncMu held
 }
 
 // onTruncated is called when the log is truncated to end. The caller holds mu.
 func (c *Compactor) onTruncated(end int64) {
-	c.truncations++
+	c.truncating.Add(2)    // ends each Compaction; the count stays odd or even
 	lower(&c.cleaned, end) // cleaned = min(cleaned, end)
 }
 
@@ -63,8 +62,9 @@ func (c *Compactor) Pause() {
 // Resume ends the effect of Pause.
 func (c *Compactor) Resume() { c.pauseCalled.Store(false) }
 
-// Paused reports whether the log must not be compacted now. Apart from Pause, there are two reasons:
+// Paused reports whether the log must not be compacted now. Apart from Pause, there are three reasons:
 //
+//   - The log is damaged, and waits for its repair.
 //   - The log is tiered. A tombstone would vanish while remote storage keeps the record that it deletes.
 //   - The log is a mirror's copy of another cluster's log, and the copy has stopped on a problem, or takes test writes (a
 //     "drill"). Its latest records may be discarded later, so they must not replace older ones.
@@ -72,7 +72,7 @@ func (c *Compactor) Paused() bool {
 	cfg := c.cfg.Load()
 	state := mirrorconfig.State(cfg.MirrorState)
 	stopped := state.IsCopy() && cfg.MirrorStopped[c.status.partition.Partition] != ""
-	return c.pauseCalled.Load() || c.tierState.enabled() || stopped || state.InDrill()
+	return c.pauseCalled.Load() || c.tierState.enabled() || stopped || state.InDrill() || c.damage.Load() != nil
 }
 
 // Compaction is one compaction of a log. Only one goroutine may use it.
@@ -81,8 +81,9 @@ type Compaction struct {
 	// batch of a producer must stay, because a restart rebuilds the producer's state from that batch.
 	Producers []producerstate.Producer
 
-	compactor   *Compactor
-	truncations int64 // Compactor.truncations when the compaction began
+	compactor  *Compactor
+	generation uint32 // core.truncating when the compaction began
+	isRepair   bool   // it replaces damaged segments, and drops no record
 }
 
 // Begin begins a compaction. First it makes everything in the log durable. Otherwise
@@ -92,7 +93,7 @@ type Compaction struct {
 // Errors wrap kerr.KafkaStorageError.
 func (c *Compactor) Begin() (*Compaction, error) {
 	c.mu.Lock()
-	compaction := &Compaction{Producers: c.producers.state.Producers(), compactor: c, truncations: c.truncations}
+	compaction := &Compaction{Producers: c.producers.state.Producers(), compactor: c, generation: c.truncating.Load()}
 	end := c.offsets.end.Load()
 	err := c.status.checkOpen()
 	c.mu.Unlock()
@@ -122,16 +123,16 @@ func (c *Compactor) ResetCleanedOffset(offset int64) {
 	c.cleaned.Store(offset)
 }
 
-// checkUnchanged returns an error if the log is closed, was truncated since Begin, or if Pause is in effect. It does not check the
-// other reasons of Paused. The caller holds mu.
+// checkUnchanged returns an error if the log is closed, was truncated since Begin, is damaged, or if Pause is in effect. It does not
+// check the other reasons of Paused. The caller holds mu.
 func (c *Compaction) checkUnchanged() error {
 	if err := c.compactor.status.checkOpen(); err != nil {
 		return err
 	}
-	if c.compactor.pauseCalled.Load() {
+	if !c.isRepair && (c.compactor.pauseCalled.Load() || c.compactor.damage.Load() != nil) {
 		return fmt.Errorf("compaction of %s is paused: %w", c.compactor.status.partition, ErrCompactionObsolete)
 	}
-	if c.compactor.truncations != c.truncations {
+	if c.compactor.truncating.Load() != c.generation {
 		return fmt.Errorf("%s was truncated: %w", c.compactor.status.partition, ErrCompactionObsolete)
 	}
 	return nil

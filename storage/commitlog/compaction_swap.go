@@ -22,7 +22,7 @@ func (c *Compaction) swap(s *segment, old []*segment) error {
 	compactor := c.compactor
 	compactor.syncMu.Lock()
 	defer compactor.syncMu.Unlock()
-	if compactor.tierState.enabled() {
+	if compactor.tierState.enabled() && !c.isRepair {
 		return fmt.Errorf("%s is tiered: %w", compactor.status.partition, ErrCompactionObsolete)
 	}
 	nextBase, err := c.checkReplaceable(old, s)
@@ -31,8 +31,10 @@ func (c *Compaction) swap(s *segment, old []*segment) error {
 	}
 	// An earlier producer snapshot may show a transaction as open, while compaction has removed the marker that ends it. After a
 	// restart from that snapshot, the transaction would stay open for ever.
-	if err := compactor.producers.snapshots.dropBefore(nextBase); err != nil {
-		return compactor.status.failUnlessFull("removing producer snapshots", err)
+	if !c.isRepair || compactor.cfg.Load().Compact {
+		if err := compactor.producers.snapshots.dropBefore(nextBase); err != nil {
+			return compactor.status.failUnlessFull("removing producer snapshots", err)
+		}
 	}
 	if err := markAsSwap(s); err != nil {
 		return compactor.status.failUnlessFull("replacing segments", err)

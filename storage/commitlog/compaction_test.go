@@ -47,7 +47,7 @@ func halve(c *Compaction, old []Sealed, modified time.Time) error {
 	defer r.Discard()
 	n := 0
 	for _, s := range old {
-		in, err := s.Open(s.BaseOffset, 300, nil)
+		in, err := s.Open(s.BaseOffset, 300)
 		if err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -47,13 +48,18 @@ func (d *logDir) remove(name string) error {
 // open opens a file for reading and writing. It fails if the directory is abandoned, because
 // another log may use the name.
 func (d *logDir) open(name string, flag int) (vfs.File, error) {
+	return d.openExactly(name, os.O_RDWR|flag)
+}
+
+// openExactly is open with only the given flags.
+func (d *logDir) openExactly(name string, flag int) (vfs.File, error) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	path := filepath.Join(d.path, name)
 	if d.abandoned {
 		return nil, &fs.PathError{Op: "open", Path: path, Err: fs.ErrClosed}
 	}
-	return d.fs.OpenFile(path, os.O_RDWR|flag, 0o644)
+	return d.fs.OpenFile(path, flag, 0o644)
 }
 
 // touch creates an empty file, unless it exists.
@@ -89,6 +95,7 @@ func (d *logDir) String() string { return d.join("") }
 type listing struct {
 	files                 []diskFile // the files whose names begin with an offset, such as segments and indexes
 	hasTopicID, hasEpochs bool       // partition.metadata (metadataFile) and leader-epoch-checkpoint (epochsFile) exist
+	damaged               bool       // the damageFile exists
 	tiered                bool       // the empty tieredFile exists: older records may be in remote storage
 	endUnknown            bool       // the empty unknownEndFile exists: the partition may have records that this new log lacks
 }
@@ -114,6 +121,8 @@ func (d *logDir) list() (listing, error) {
 			found.hasTopicID = true
 		case strings.EqualFold(e.Name(), epochsFile):
 			found.hasEpochs = true
+		case e.Name() == damageFile:
+			found.damaged = true
 		case e.Name() == tieredFile:
 			found.tiered = true
 		case e.Name() == unknownEndFile:
@@ -134,7 +143,7 @@ func isTemporaryFile(name string) bool {
 		return false
 	}
 	_, isSegmentFile := parseFileName(target)
-	return isSegmentFile || target == epochsFile || target == metadataFile
+	return isSegmentFile || slices.Contains([]string{epochsFile, metadataFile, damageFile, holesFile}, target)
 }
 
 // syncOrFail makes the names in the directory durable. If it cannot, the log fails.

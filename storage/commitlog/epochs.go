@@ -115,14 +115,14 @@ func (e *epochs) endOffset(epoch int32, logEnd int64) (int32, int64) {
 }
 
 // at returns the epoch of an offset, or −1 if it is unknown.
-func (e *epochs) at(offset int64) int32 {
-	e.mu.RLock()
-	defer e.mu.RUnlock()
-	i := sort.Search(len(e.entries), func(i int) bool { return e.entries[i].offset > offset })
+func (e *epochs) at(offset int64) int32 { return epochAt(e.all(), offset) }
+
+func epochAt(entries []epochStart, offset int64) int32 {
+	i := sort.Search(len(entries), func(i int) bool { return entries[i].offset > offset })
 	if i == 0 {
 		return -1
 	}
-	return e.entries[i-1].epoch
+	return entries[i-1].epoch
 }
 
 // dropFrom removes the epochs that begin at end or above, and reports whether there were any.

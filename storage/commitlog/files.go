@@ -81,6 +81,16 @@ func (f *cachedFile) acquireWithFlag(flag int) (vfs.File, error) {
 	return file, nil
 }
 
+// openUncached opens the file once more, with vfs.Uncached. The caller closes it.
+func (f *cachedFile) openUncached() (vfs.File, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.discarded.Load() {
+		return nil, &fs.PathError{Op: "open", Path: f.dir.join(f.name()), Err: fs.ErrClosed}
+	}
+	return f.dir.openExactly(f.name(), os.O_RDONLY|vfs.Uncached)
+}
+
 // pin adds a reference if the file is open.
 func (f *cachedFile) pin() bool {
 	for {

@@ -1,6 +1,8 @@
 package commitlog
 
 import (
+	"errors"
+	"io"
 	"math"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -16,42 +18,37 @@ var notFound = foundRecord{offset: -1, timestamp: -1, epoch: -1}
 
 // findRecord finds the first record that match accepts, in the batches that overlap [from, upTo).
 // It reads the records of a batch only if mayContain accepts the batch's header.
-func (s *segment) findRecord(
-	from, upTo int64, mayContain func(header) bool, match func(offset, timestamp int64) bool,
+func (rd *Reader) findRecord(
+	s *segment, from, upTo int64, mayContain func(header) bool, match func(offset, timestamp int64) bool,
 ) (foundRecord, error) {
-	size := s.size.Load()
-	_, position, err := s.indexes().offsets.lookup(from)
+	view, err := rd.openView(s)
 	if err != nil {
 		return notFound, err
 	}
-	file, err := s.file.acquire()
+	defer view.close()
+	batches, err := view.verifyAt(from)
 	if err != nil {
 		return notFound, err
 	}
-	defer s.file.release()
-	sc := scan(file, position, size)
-	defer sc.close()
+	defer batches.release()
+	batches.in.chunk = 2 * blockSize
 	for {
-		h, more, err := sc.next()
+		p, err := batches.nextIntact(from)
+		if errors.Is(err, io.EOF) || err == nil && p.base >= upTo {
+			return notFound, nil
+		}
 		if err != nil {
 			return notFound, err
 		}
-		if !more || h.base >= upTo {
-			return notFound, nil
-		}
-		if h.last < from || !mayContain(h) {
+		if !mayContain(p.header) {
 			continue
 		}
-		b := make([]byte, h.size)
-		if err := readFull(file, b, h.position); err != nil {
-			return notFound, err
-		}
-		offset, timestamp, err := firstMatch(h.magic, b, match)
+		offset, timestamp, err := firstMatch(p.magic, p.batch, match)
 		if err != nil {
 			return notFound, err
 		}
 		if offset >= 0 {
-			return foundRecord{offset: offset, timestamp: timestamp, epoch: h.epoch}, nil
+			return foundRecord{offset: offset, timestamp: timestamp, epoch: p.epoch}, nil
 		}
 	}
 }

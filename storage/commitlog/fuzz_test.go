@@ -147,11 +147,11 @@ func FuzzTxnIndex(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		x := &txnIndex{}
 		x.init(dirWithFile(t, fileName(0, txnSuffix), data), 0, true)
-		err := x.check(5)
+		err := x.load(5)
 		if err != nil && !errors.Is(err, errTxnIndex) {
 			t.Fatal(err)
 		}
-		if _, _, err := x.collect(nil, 0, 10); err != nil && !errors.Is(err, errTxnIndex) {
+		if err := x.each(func(int, AbortedTxn) bool { return true }); err != nil && !errors.Is(err, errTxnIndex) {
 			t.Fatal(err)
 		}
 	})

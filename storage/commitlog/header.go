@@ -23,12 +23,17 @@ type header struct {
 
 func (h header) nextOffset() int64 { return h.last + 1 }
 
+// followsHole reports whether the batch begins after the offset due. The old formats do not show that.
+func (h header) followsHole(due int64) bool { return h.base > due && h.magic >= 2 }
+
 const (
 	// legacyHeader is how many bytes of a message in format 0 or 1 are needed to parse its header. That reaches up to the end
 	// of the timestamp of format 1. No message of any format is shorter.
 	legacyHeader = 26
-	posSize      = 8  // the position of the length field
-	posMagic     = 16 // the position of the magic byte
+	// longestHeader is how many bytes are enough to parse the header of any format.
+	longestHeader = record.HeaderSize
+	posSize       = 8  // the position of the length field
+	posMagic      = 16 // the position of the magic byte
 
 	// Sizes of the shortest messages of formats 0 and 1. They exclude the offset and the length field (record.LogOverhead).
 	minLegacy0 = 14

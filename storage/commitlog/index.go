@@ -107,7 +107,7 @@ func (x *indexFile) countEntries(file vfs.File, room int) (int, error) {
 	var readErr error // the first one; sort.Search cannot return it
 	isUnused := func(i int) bool {
 		if readErr == nil {
-			readErr = readFull(file, entry, int64(i*x.width))
+			readErr = readPadded(file, entry, int64(i*x.width))
 		}
 		return readErr == nil && isBlank(entry)
 	}
@@ -207,7 +207,7 @@ func (x *indexFile) readLocked(i int, dst []byte) error {
 		copy(dst, x.tail[(i-inFile)*x.width:][:x.width])
 		return nil
 	}
-	return x.file.with(func(f vfs.File) error { return readFull(f, dst[:x.width], int64(i*x.width)) })
+	return x.file.with(func(f vfs.File) error { return readPadded(f, dst[:x.width], int64(i*x.width)) })
 }
 
 // bytes returns all entries.
@@ -218,6 +218,6 @@ func (x *indexFile) bytes() ([]byte, error) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	data := make([]byte, x.entriesInFile()*x.width, x.count*x.width)
-	err := x.file.with(func(f vfs.File) error { return readFull(f, data, 0) })
+	err := x.file.with(func(f vfs.File) error { return readPadded(f, data, 0) })
 	return append(data, x.tail...), err
 }

@@ -95,7 +95,7 @@ func (x *indexFile) findBlock(file vfs.File, firsts *blockFirsts, blockCount int
 		mid := lo + (hi-lo)/2
 		known := firsts.get(mid, entry)
 		if !known {
-			if err := readFull(file, entry, int64(mid*perBlock*x.width)); err != nil {
+			if err := readPadded(file, entry, int64(mid*perBlock*x.width)); err != nil {
 				return -1, err
 			}
 			firsts.put(mid, entry)
@@ -119,7 +119,7 @@ func (x *indexFile) searchBlock(
 		return -1, false, nil
 	}
 	entries := block[:(end-start)*x.width]
-	if err := readFull(file, entries, int64(start*x.width)); err != nil {
+	if err := readPadded(file, entries, int64(start*x.width)); err != nil {
 		return -1, false, err
 	}
 	if !below(entries[:x.width]) {

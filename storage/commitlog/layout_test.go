@@ -25,7 +25,7 @@ func checkClosed(t *testing.T, fsys vfs.FS, dir string, start, end int64) {
 		f, ok := parseFileName(name)
 		switch {
 		case !ok:
-			if name != epochsFile && name != metadataFile && name != tieredFile {
+			if name != epochsFile && name != metadataFile && name != tieredFile && name != holesFile {
 				t.Errorf("unexpected file %s", name)
 			}
 		case f.state == deletedSuffix:
@@ -93,7 +93,7 @@ func checkSegment(t *testing.T, base int64, log, index, times []byte) (next int6
 	if len(index)%offsetEntrySize != 0 || len(times)%timeEntrySize != 0 {
 		t.Errorf("segment %d: indexes of %d and %d bytes, want whole entries", base, len(index), len(times))
 	}
-	previous := int64(0)
+	previous := int64(-1)
 	for e := range slices.Chunk(index, offsetEntrySize) {
 		offset, at := base+int64(binary.BigEndian.Uint32(e)), int64(binary.BigEndian.Uint32(e[4:]))
 		if last, ok := lastOffset[at]; !ok || last != offset || at <= previous {

@@ -6,7 +6,7 @@ import (
 
 // Open opens the log in o.Dir. It creates a new log if the directory does not exist or is
 // empty. A log without a clean stop is recovered: every batch from the recovery point on is
-// checked, the log is truncated before the first damaged one, and the indexes are rebuilt.
+// checked, an end that the crash has damaged is truncated, and the indexes are rebuilt.
 //
 // Errors wrap kerr.KafkaStorageError.
 func Open(o Options) (*Log, error) {
@@ -58,6 +58,9 @@ func (ld *loader) load() error {
 	if err := ld.initPartsAtLogEnd(); err != nil {
 		return err
 	}
+	if err := ld.restoreDamage(found); err != nil {
+		return err
+	}
 	if err := ld.syncDirAfterRecovery(); err != nil {
 		return err
 	}
@@ -106,10 +109,7 @@ func (ld *loader) readFiles(found listing) error {
 func (ld *loader) newRecovery() *recovery {
 	l := ld.log
 	return &recovery{
-		status:      &l.status,
-		dir:         &l.dir,
-		offsets:     &l.offsets,
-		segments:    &l.segments,
+		core:        &l.core,
 		metadata:    &l.Metadata,
 		producers:   &l.Producers,
 		deleted:     &l.Retention.deleted,
@@ -173,6 +173,9 @@ func (ld *loader) initPartsAtLogEnd() error {
 		return err
 	}
 	l.Metadata.truncateStart(l.StartOffset())
+	if err := l.Metadata.extendFirstEpoch(); err != nil {
+		return err
+	}
 	l.Flusher.load(isClean, o.RecoveryPoint)
 	l.Flusher.emptyAndUntouched = end == 0 && !ld.recoveredOrReplaced // an empty, durable log needs no sync at Close
 	committed := l.offsets.setHighWatermark(o.HighWatermark)
@@ -180,13 +183,28 @@ func (ld *loader) initPartsAtLogEnd() error {
 	if o.CleanedOffset > end {
 		l.Compactor.cleaned.Store(notCleaned) // the log has lost a part of what was compacted, so compaction starts over
 	}
-	if o.HighWatermark > end {
+	l.Reader.loadedEnd.Store(end)
+	if o.HighWatermark > max(end, l.LostBelow()) {
 		l.offsets.lostBelow.Store(o.HighWatermark) // committed records are missing; see Log.LostBelow
 	}
 	if err := l.Producers.snapshots.dropIf(func(at int64) bool { return at > end }); err != nil {
 		return err
 	}
 	return l.Producers.load(isClean)
+}
+
+// restoreDamage adds the stored damage to that which the recovery has found, and stores both.
+func (ld *loader) restoreDamage(found listing) error {
+	l := ld.log
+	if found.damaged {
+		if err := l.loadDamage(); err != nil {
+			return err
+		}
+	}
+	if found.damaged && !l.Damaged() {
+		return l.saveDamage()
+	}
+	return l.forgetRemovedDamage(removedByTruncation)
 }
 
 // syncDirAfterRecovery syncs the directory of a log that was recovered or replaces an older one. The broker's previous run may have

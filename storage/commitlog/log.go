@@ -9,6 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
 
@@ -58,6 +59,12 @@ type core struct {
 	offsets   logOffsets
 	segments  segmentList
 	tierState tierState
+	epochs    epochs // no epoch begins above the end offset
+
+	cleaned       atomic.Int64             // see Compactor.CleanedOffset; at most the end offset, and changed with mu held
+	damage        atomic.Pointer[[]damage] // nil if there is none; replaced, and never changed in place
+	truncating    atomic.Uint32            // counts up before and after a truncation changes the offsets and segments; see view
+	ignoresEpochs atomic.Bool              // the batches' leader epochs do not ascend, so they are not checked
 }
 
 // newLog returns a log without segments. Each part gets pointers only to the parts that are set up before it.
@@ -72,16 +79,20 @@ func newLog(o Options) *Log {
 		partition:  o.Partition,
 		baseLogger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)),
 		observer:   cmp.Or[Observer](o.Observer, noObserver{}),
+		onDamage:   o.OnDamage,
+	}
+	if o.OnDamage == nil {
+		l.status.onDamage = func(replicastatus.Damage) {}
 	}
 	// changed says that the directory needs an fsync. After an unclean stop, the names of its files may not be durable yet.
 	l.dir = logDir{fs: o.FS, cache: o.Files, status: &l.status, path: o.Dir, changed: !o.Clean}
 	l.segments = segmentList{cfg: &l.cfg, dir: &l.dir}
 	l.tierState = tierState{core: c}
-	l.Reader = Reader{core: c, epochs: &l.Metadata.epochs}
-	l.Metadata = Metadata{core: c, onTruncate: o.OnTruncate, onDamage: o.OnDamage, epochs: epochs{dir: &l.dir}}
+	l.epochs = epochs{dir: &l.dir}
+	l.Reader = Reader{core: c}
+	l.Metadata = Metadata{core: c, onTruncate: o.OnTruncate}
 	l.Producers = Producers{
 		core:               c,
-		epochs:             &metadata.epochs,
 		oldProducerIDBound: o.OldProducerIDBound,
 		state:              *producerstate.New(o.ProducerIDExpiration),
 		snapshots:          snapshots{core: c},
@@ -90,14 +101,14 @@ func newLog(o Options) *Log {
 	l.limit = Limit{core: c, flusher: flusher, store: o.Limits}
 	l.appender = appender{
 		core:      c,
-		tail:      &l.Reader.tail,
+		reader:    &l.Reader,
 		metadata:  metadata,
 		producers: producers,
 		flusher:   flusher,
 		limit:     &l.limit,
 		space:     cmp.Or[Space](o.Space, unknownSpace{}),
 	}
-	l.Tier = Tier{core: c, metadata: metadata, producers: producers, flusher: flusher, appender: &l.appender}
+	l.Tier = Tier{core: c, metadata: metadata, producers: producers, appender: &l.appender}
 	l.Retention = Retention{
 		core:      c,
 		metadata:  metadata,
@@ -113,7 +124,8 @@ func newLog(o Options) *Log {
 	l.segments.publish(nil) // an empty list
 	producers.state.RequireVerification(o.VerifyTransactions)
 	producers.reset(0) // the state of an empty log that ends at offset 0
-	l.Compactor.cleaned.Store(o.CleanedOffset)
+	l.cleaned.Store(o.CleanedOffset)
+	l.Reader.newest.init()
 	return l
 }
 

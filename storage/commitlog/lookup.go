@@ -1,6 +1,8 @@
 package commitlog
 
 import (
+	"errors"
+
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
@@ -13,7 +15,7 @@ import (
 func (rd *Reader) OffsetForTimestamp(ts, upTo int64) (offset, timestamp int64, leaderEpoch int32, err error) {
 	r := notFound
 	err = rd.segments.retryIfReplaced(func(list []*segment) (err error) {
-		r, err = findTimeInSegments(list, ts, rd.offsets.localStart(), upTo)
+		r, err = rd.findTimeInSegments(list, ts, rd.offsets.localStart(), upTo)
 		return err
 	})
 	if err != nil {
@@ -23,19 +25,19 @@ func (rd *Reader) OffsetForTimestamp(ts, upTo int64) (offset, timestamp int64, l
 }
 
 // findTimeInSegments finds the first record in [start, upTo) with timestamp ≥ ts.
-func findTimeInSegments(list []*segment, ts, start, upTo int64) (foundRecord, error) {
+func (rd *Reader) findTimeInSegments(list []*segment, ts, start, upTo int64) (foundRecord, error) {
 	for _, s := range segmentsFrom(list, start) {
 		if s.base >= upTo {
 			break
 		}
-		newest, err := s.maxTimestampSoFar()
+		newest, err := rd.likelyMaxTimestamp(s)
 		if err != nil {
 			return notFound, err
 		}
 		if newest.timestamp < ts { // all records of the segment are too old
 			continue
 		}
-		r, err := s.findTime(ts, start, upTo)
+		r, err := rd.findTime(s, ts, start, upTo)
 		if err != nil || r != notFound {
 			return r, err
 		}
@@ -44,14 +46,17 @@ func findTimeInSegments(list []*segment, ts, start, upTo int64) (foundRecord, er
 }
 
 // findTime does that search in one segment.
-func (s *segment) findTime(ts, start, upTo int64) (foundRecord, error) {
+func (rd *Reader) findTime(s *segment, ts, start, upTo int64) (foundRecord, error) {
 	from, err := s.indexes().times.lookup(ts) // all batches before from.offset are older than ts
 	if err != nil {
 		return notFound, err
 	}
+	if err := rd.reportFrom(s, func(v *view) (*damage, error) { return v.checkTimeEntry(from) }); err != nil {
+		return notFound, err
+	}
 	mayHaveIt := func(h header) bool { return h.maxTimestamp >= ts }
 	matches := func(offset, timestamp int64) bool { return timestamp >= ts && offset >= start && offset < upTo }
-	return s.findRecord(max(from.offset, start), upTo, mayHaveIt, matches)
+	return rd.findRecord(s, max(from.offset, start), upTo, mayHaveIt, matches)
 }
 
 // MaxTimestampOffset finds the record with the greatest timestamp, or the first of several
@@ -73,8 +78,8 @@ func (rd *Reader) MaxTimestampOffset() (offset, timestamp int64, leaderEpoch int
 	hasIt := func(h header) bool { return h.maxTimestamp == logMax.timestamp }
 	matches := func(_, timestamp int64) bool { return timestamp == logMax.timestamp }
 	// logMax.offset is the last offset of the batch, but findRecord searches that batch from its first record.
-	r, err := s.findRecord(logMax.offset, rd.offsets.end.Load(), hasIt, matches)
-	if err != nil && rd.segments.dropped(s) {
+	r, err := rd.findRecord(s, logMax.offset, rd.offsets.end.Load(), hasIt, matches)
+	if errors.Is(err, errTruncated) || err != nil && rd.segments.dropped(s) {
 		return rd.MaxTimestampOffset() // the segment was removed meanwhile, so search again
 	}
 	if err != nil {
@@ -90,7 +95,7 @@ func (rd *Reader) segmentWithMaxTimestamp() (s *segment, logMax timestampOffset,
 		s = nil
 		logMax = timestampOffset{timestamp: record.NoTimestamp}
 		for _, candidate := range segmentsFrom(list, rd.offsets.start.Load()) {
-			segmentMax, err := candidate.maxTimestampSoFar()
+			segmentMax, err := rd.likelyMaxTimestamp(candidate)
 			if err != nil {
 				return err
 			}

@@ -5,8 +5,6 @@ import (
 	"io/fs"
 	"math"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // This file finds the true end of a log whose disk may have lost synced records: those below the recovery point.
@@ -70,7 +68,7 @@ func (ld *loader) emptySegmentsHideLoss(list []*segment, firstEmpty int) (bool, 
 
 // isShort reports whether the file of a synced segment ends inside a batch, or before a batch that an index names.
 func (s *segment) isShort() (bool, error) {
-	end, whole, err := s.findEnd()
+	last, whole, err := s.findLastBatch()
 	if err != nil {
 		return false, err
 	}
@@ -79,36 +77,26 @@ func (s *segment) isShort() (bool, error) {
 		return false, err
 	}
 	hasEntry := newest.timestamp > 0 // not so if the time index is missing or empty
-	indexNamesLaterBatch := hasEntry && newest.offset >= end
+	indexNamesLaterBatch := hasEntry && newest.offset > last.last
 	return !whole || indexNamesLaterBatch, nil
 }
 
-// findEnd returns the offset after the last batch. It starts from the last entry of the offset index. whole is false if the
-// file ends inside a batch, or before the batch of that entry.
-func (s *segment) findEnd() (end int64, whole bool, err error) {
+// findLastBatch returns the header of the last batch. It starts from the last entry of the offset index. whole is false if the
+// file ends inside a batch, or before the batch of that entry. Without a batch, the header has size 0, and ends before the segment.
+func (s *segment) findLastBatch() (last header, whole bool, err error) {
+	last = header{last: s.base - 1}
 	size := s.size.Load()
 	if size == 0 {
-		return s.base, true, nil
+		return last, true, nil
 	}
 	_, from, err := s.indexes().offsets.lookup(math.MaxInt64) // from is the position of the last indexed batch
 	if errors.Is(err, fs.ErrNotExist) {
 		from = 0 // without an index, read from the beginning; the recovery rebuilds the index later
 		err = nil
 	}
-	if err != nil {
-		return s.base, false, err
+	if err != nil || from < 0 || from >= size { // the file ends before the last indexed batch
+		return last, false, err
 	}
-	if from >= size { // the file ends before the last indexed batch
-		return s.base, false, nil
-	}
-	end = s.base
-	position := from
-	err = s.file.eachHeader(from, size, func(h header) {
-		end = h.nextOffset()
-		position = h.position + h.size
-	})
-	if errors.Is(err, kerr.CorruptMessage) {
-		return end, false, nil
-	}
-	return end, position == size, err
+	err = s.file.eachHeader(from, size, func(h header) { last = h })
+	return last, err == nil && last.position+last.size == size, unlessBadBatch(err)
 }

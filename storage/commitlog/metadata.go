@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -20,10 +19,8 @@ type Metadata struct {
 	// onTruncate, if not nil, writes the checkpoint files of the log directory after a truncation has lowered the log's offsets.
 	// It must have succeeded before the next append.
 	onTruncate func(protocol.TopicPartition) error
-	onDamage   func(replicastatus.Damage) // see Options.OnDamage
 
 	topicID atomic.Pointer[protocol.TopicID] // changed with mu held; nil: unknown
-	epochs  epochs                           // no epoch begins above the end offset
 
 	// These flags tell Metadata.write what is left to do. They are guarded by mu.
 	idSaved            bool // the file partition.metadata has the topic's id

@@ -31,10 +31,7 @@ func isFlippedID(stored, id protocol.TopicID) bool {
 
 // reportDamagedID reports that the log has stopped using the content of partition.metadata.
 func (m *Metadata) reportDamagedID(reason error) {
-	if m.onDamage == nil {
-		return
-	}
-	m.onDamage(replicastatus.Damage{
+	m.status.onDamage(replicastatus.Damage{
 		Topic:     m.status.partition.Topic,
 		Partition: m.status.partition.Partition,
 		File:      m.dir.join(metadataFile),

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"io/fs"
+	"slices"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -60,6 +61,22 @@ func (m *Metadata) loadEpochs(segments *segmentList, fileExists bool) error {
 		m.status.logger().Warn("cannot collect all leader epochs", "err", err) // recovery will report more, if it is needed
 	}
 	return nil
+}
+
+// extendFirstEpoch lets the list begin at the log start offset, if it begins later, in the middle of an epoch. A crash may have set
+// the start offset back, or the file is damaged.
+func (m *Metadata) extendFirstEpoch() error {
+	entries, start := m.epochs.entries, m.offsets.start.Load()
+	if len(entries) == 0 || entries[0].offset <= start || m.offsets.hasRemote() {
+		return nil
+	}
+	search := epochSearch{core: m.core}
+	first, found, err := search.batchFrom(start)
+	if found && first.epoch == entries[0].epoch && max(first.base, start) < entries[0].offset {
+		m.epochs.replace(slices.Concat([]epochStart{{first.epoch, max(first.base, start)}}, entries[1:]))
+		m.writePending = true
+	}
+	return err
 }
 
 // collectEpochs builds the list of leader epochs from the headers of all batches.

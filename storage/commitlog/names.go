@@ -21,6 +21,8 @@ const (
 	// These are whole file names.
 	epochsFile     = "leader-epoch-checkpoint"
 	metadataFile   = "partition.metadata"
+	holesFile      = "gracchus-holes"       // how far the holes reach that the log has copied
+	damageFile     = "gracchus-damage.json" // the damage that waits for its repair
 	tieredFile     = "gracchus-tiered"      // an empty file: older records may be in remote storage; see tierState
 	unknownEndFile = "gracchus-end-unknown" // an empty file: the partition may have records that this new log lacks; see Tier.EndUnknown
 )
@@ -36,7 +38,7 @@ func fileName(base int64, suffix string) string {
 func IsLogFile(name string) bool {
 	name = strings.TrimSuffix(name, ".tmp") // the temporary file that is written to replace a file counts too
 	switch name {
-	case epochsFile, metadataFile, tieredFile, unknownEndFile:
+	case epochsFile, metadataFile, damageFile, holesFile, tieredFile, unknownEndFile:
 		return true
 	}
 	_, ok := parseFileName(name)

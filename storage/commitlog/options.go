@@ -22,6 +22,8 @@ type Options struct {
 	// Clean means that the log directory had a clean stop. Then indexes and snapshots are
 	// trusted, and nothing is scanned.
 	Clean bool
+	// KeptWrites means that the host has not rebooted since the last stop, so even unsynced records are still there.
+	KeptWrites bool
 	// RecoveryPoint, StartOffset and HighWatermark are the log's entries in the checkpoint
 	// files, or 0. They are limited to the range of the log.
 	RecoveryPoint, StartOffset, HighWatermark int64

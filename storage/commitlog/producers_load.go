@@ -2,9 +2,9 @@ package commitlog
 
 import (
 	"errors"
+	"io"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -135,20 +135,46 @@ func (p *Producers) loadSnapshot(upTo int64) (from int64, err error) {
 	return first, nil
 }
 
-// replay adds the batches in [from, upTo) to a state. It reads only the headers of
-// data batches. It reads transaction markers in full, because only their content says commit or abort.
+// replay adds the batches in [from, upTo) to a state. It reports damage, and goes on without those batches. The caller holds mu. If
+// the batches are committed or in sealed segments, it can hold syncMu instead.
 func (p *Producers) replay(state *producerstate.State, from, upTo int64) error {
-	return p.segments.eachBatch(from, upTo, func(s *segment, h header, b record.Batch) error {
-		if h.magic < 2 { // older formats have no producer ids
+	for _, s := range segmentsFrom(p.segments.list(), from) {
+		if max(from, s.base) >= upTo {
+			break
+		}
+		if err := p.replaySegment(s, state, from, upTo); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *Producers) replaySegment(s *segment, state *producerstate.State, from, upTo int64) error {
+	view, err := p.openView(s)
+	if err != nil {
+		return err
+	}
+	defer view.close()
+	view.epochList = nil // the state does not depend on them, and during a recovery they are incomplete
+	batches, err := view.verifyAt(from)
+	if err != nil {
+		return err
+	}
+	defer batches.release()
+	for batches.offset < upTo {
+		next, err := batches.nextFrom(from)
+		switch {
+		case errors.Is(err, io.EOF), err == nil && next.damage == nil && next.base >= upTo:
 			return nil
+		case err != nil:
+			return err
+		case next.damage != nil:
+			next.damage.LeftOut = true
+			_ = view.report(next.damage) // the repair builds the state again
 		}
-		if b.HasProducerID() && b.IsControl() {
-			b = make([]byte, h.size)
-			if err := s.file.with(func(f vfs.File) error { return readFull(f, b, h.position) }); err != nil {
-				return err
-			}
+		if next.batch != nil && next.magic >= 2 { // older formats have no producer ids
+			state.Append(next.batch)
 		}
-		state.Append(b)
-		return nil
-	})
+	}
+	return nil
 }

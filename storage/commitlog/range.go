@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -23,6 +24,8 @@ type Range struct {
 
 	segment        *segment // nil if File is a Source
 	firstBatchSize int64
+	verifiedEnd    int64         // the offset after the last batch that has had a check, or 0
+	verifiedAt     time.Duration // since clockBegan; 0 if the batches have had no check
 }
 
 // Source has batches of a remote segment. ReadAt takes positions in that segment.

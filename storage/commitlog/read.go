@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -17,8 +18,10 @@ import (
 type Reader struct {
 	*core // the state that all parts of the log share
 
-	epochs *epochs
-	tail   tail // remembers the positions of the newest batches
+	tail   tail   // remembers the positions of the newest batches
+	newest newest // knows which records need no check
+	// loadedEnd is the end offset at which the log was loaded. This process has built the transaction indexes for the records from there on.
+	loadedEnd atomic.Int64
 }
 
 // Read returns consecutive batches of one segment, so more batches may follow. The caller must release the range.
@@ -28,10 +31,16 @@ type Reader struct {
 //     is empty.
 //   - It returns at most maxBytes, so the last batch may be incomplete. If not even the first batch fits, Read returns nothing
 //     or, with minOne, this whole batch.
+//   - It checks the batches, unless they were appended a moment ago. The range ends before damage.
 //
 // Errors wrap kerr.OffsetOutOfRange if from is not between StartOffset and EndOffset, ErrRemote if it
-// is below LocalStartOffset, otherwise kerr.KafkaStorageError.
+// is below LocalStartOffset, ErrDamaged if it is damaged, otherwise kerr.KafkaStorageError.
 func (rd *Reader) Read(from int64, maxBytes int32, upTo int64, minOne bool) (Range, error) {
+	return rd.readWithin(readLimits{from: from, upTo: upTo, maxBytes: maxBytes, minOne: minOne})
+}
+
+func (rd *Reader) readWithin(limits readLimits) (Range, error) {
+	from := limits.from
 	end := rd.offsets.end.Load()
 	start := rd.offsets.start.Load()
 	if from < start || from > end {
@@ -41,26 +50,26 @@ func (rd *Reader) Read(from int64, maxBytes int32, upTo int64, minOne bool) (Ran
 	if rd.offsets.isRemote(from) {
 		return Range{}, rd.remoteError(from)
 	}
-	upTo = min(upTo, end)
-	if from >= upTo {
+	limits.upTo = min(limits.upTo, end)
+	if from >= limits.upTo {
 		return Range{}, nil
 	}
 	for {
 		list := rd.segments.current.Load()
-		r, err := rd.read(*list, from, maxBytes, upTo, minOne)
+		r, err := rd.read(*list, limits)
 		// After an error, find out whether the log has changed during the read.
 		switch {
 		case err == nil:
 			return r, nil
 		case rd.offsets.isRemote(from):
 			return Range{}, rd.remoteError(from)
-		case errors.Is(err, errRemoved), from < rd.offsets.start.Load(), upTo > rd.offsets.end.Load():
+		case errors.Is(err, errRemoved), from < rd.offsets.start.Load(), limits.upTo > rd.offsets.end.Load():
 			return Range{}, fmt.Errorf("read of %s at %d, but retention or truncation has removed offsets meanwhile: %w",
 				rd.status.partition, from, kerr.OffsetOutOfRange)
-		case rd.segments.current.Load() == list: // nothing has changed, so the error is real
+		case rd.segments.current.Load() == list && !errors.Is(err, errTruncated): // nothing has changed, so the error is real
 			return Range{}, rd.status.storageError("read", err)
 		}
-		// Compaction has replaced these segments, so try again.
+		// Compaction has replaced these segments, or a truncation has removed later offsets. So try again.
 	}
 }
 
@@ -81,7 +90,19 @@ func segmentOf(list []*segment, offset int64) (int, error) {
 }
 
 // read is one attempt of Read, on one list of segments.
-func (rd *Reader) read(list []*segment, from int64, maxBytes int32, upTo int64, minOne bool) (Range, error) {
+func (rd *Reader) read(list []*segment, limits readLimits) (Range, error) {
+	if rd.newest.has(limits.from) && rd.damage.Load() == nil {
+		r, err := rd.readNewest(list, limits)
+		if !isBadBatch(err) {
+			return r, err
+		}
+	}
+	return rd.readVerified(list, limits)
+}
+
+// readNewest reads without a check.
+func (rd *Reader) readNewest(list []*segment, limits readLimits) (Range, error) {
+	from, upTo := limits.from, limits.upTo
 	i, err := segmentOf(list, from)
 	if err != nil {
 		return Range{}, err
@@ -100,8 +121,10 @@ func (rd *Reader) read(list []*segment, from int64, maxBytes int32, upTo int64, 
 		if available <= 0 {
 			continue // compaction has removed the end of the segment
 		}
-		limit := int64(maxBytes)
-		if minOne {
+		limit := int64(limits.maxBytes)
+		if limits.wholeOnly {
+			limit = available
+		} else if limits.minOne {
 			limit = max(limit, firstBatch.size)
 		}
 		return s.openRange(firstBatch, limit, available)

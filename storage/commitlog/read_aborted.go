@@ -1,5 +1,7 @@
 package commitlog
 
+import "errors"
+
 // This file finds the aborted transactions that a read_committed consumer gets with its records.
 
 // AbortedTransactions returns the aborted transactions that overlap the offsets [from, upTo), in the order of their markers. The error
@@ -8,15 +10,14 @@ func (rd *Reader) AbortedTransactions(from, upTo int64) ([]AbortedTxn, error) {
 	var txns []AbortedTxn
 	err := rd.segments.retryIfReplaced(func(list []*segment) error {
 		txns = txns[:0]
-		for _, s := range segmentsFrom(list, from) {
-			var done bool
-			var err error
-			txns, done, err = s.indexes().txns.collect(txns, from, upTo)
-			if err != nil || done {
-				return err
-			}
+		err := rd.eachAborted(list, from, upTo, func(_ *segment, t AbortedTxn) *damage {
+			txns = append(txns, t)
+			return nil
+		})
+		if err != nil {
+			return err
 		}
-		return nil
+		return rd.verifyTxns(list, from, upTo, txns)
 	})
 	if rd.offsets.isRemote(from) {
 		return nil, rd.remoteError(from)
@@ -27,19 +28,33 @@ func (rd *Reader) AbortedTransactions(from, upTo int64) ([]AbortedTxn, error) {
 	return txns, nil
 }
 
-// collect appends the transactions that overlap [from, upper) to dst. done means that no later
-// segment has such a transaction.
-func (x *txnIndex) collect(dst []AbortedTxn, from, upper int64) (_ []AbortedTxn, done bool, err error) {
-	err = x.each(func(_ int, t AbortedTxn) bool {
-		if t.LastOffset >= from && t.FirstOffset < upper {
-			dst = append(dst, t)
+// eachAborted calls visit for the transactions that overlap [from, upTo), with the segment whose index lists them. It reports the
+// damage that visit returns, or that the indexes have.
+func (rd *Reader) eachAborted(list []*segment, from, upTo int64, visit func(*segment, AbortedTxn) *damage) error {
+	generation := rd.truncating.Load()
+	for _, s := range segmentsFrom(list, from) {
+		var found *damage
+		done := false
+		err := s.indexes().txns.each(func(_ int, t AbortedTxn) bool {
+			if t.LastOffset >= from && t.FirstOffset < upTo {
+				found = visit(s, t)
+			}
+			// All transactions that began below LastStableOffset had ended by this marker. So if LastStableOffset has reached upTo,
+			// no later entry can begin below upTo.
+			done = t.LastOffset >= from && t.LastStableOffset >= upTo
+			return !done && found == nil
+		})
+		if errors.Is(err, errTxnIndex) {
+			found = s.indexDamage(txnSuffix, "%v", err)
 		}
-		// All transactions that began below LastStableOffset had ended by this marker. So if LastStableOffset has reached upper,
-		// no later entry can begin below upper.
-		done = t.LastStableOffset >= upper
-		return !done
-	})
-	return dst, done, err
+		if found != nil {
+			return (&view{core: rd.core, segment: s, generation: generation}).report(found)
+		}
+		if err != nil || done {
+			return err
+		}
+	}
+	return nil
 }
 
 // UpperBound returns an offset that is a little above the last record of the range. A
@@ -49,6 +64,9 @@ func (rd *Reader) UpperBound(r Range) int64 {
 	end := rd.offsets.end.Load()
 	if r.segment == nil { // the range is empty, or in remote storage
 		return end
+	}
+	if r.verifiedEnd > 0 { // the index may be damaged
+		return r.verifiedEnd
 	}
 	if offset, ok, err := r.segment.indexes().offsets.offsetAtOrAfter(r.Pos + int64(r.Len)); err == nil && ok {
 		return offset

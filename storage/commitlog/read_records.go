@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -44,7 +45,7 @@ func (rd *Reader) skipEmptyBatches(from, upTo int64) (base int64, found bool, er
 			return err
 		}
 		for ; i < len(list) && list[i].base < upTo; i++ {
-			h, ok, err := list[i].findNonEmptyBatch(from)
+			h, ok, err := rd.findNonEmptyBatch(list[i], from)
 			if err != nil {
 				return err
 			}
@@ -59,16 +60,33 @@ func (rd *Reader) skipEmptyBatches(from, upTo int64) (base int64, found bool, er
 	return base, found, err
 }
 
-// findNonEmptyBatch finds the first batch that is not empty, and whose last offset is ≥ offset.
-func (s *segment) findNonEmptyBatch(offset int64) (h header, found bool, err error) {
-	size := s.size.Load()
-	_, position, err := s.indexes().offsets.lookup(offset)
-	if err != nil || position >= size {
+// findNonEmptyBatch finds the first batch of a segment that is not empty, and whose last offset is ≥ offset. Damage counts as such
+// a batch, so that no reader skips it.
+func (rd *Reader) findNonEmptyBatch(s *segment, offset int64) (h header, found bool, err error) {
+	view, err := rd.openView(s)
+	if err != nil {
 		return header{}, false, err
 	}
-	return s.file.findBatch(position, size, func(h header, head []byte) bool {
-		return h.last >= offset && (h.magic < 2 || record.Batch(head).Count() > 0) // formats 0 and 1 have no empty batches
-	})
+	defer view.close()
+	batches, err := view.verifyAt(offset)
+	if err != nil {
+		return header{}, false, err
+	}
+	defer batches.release()
+	batches.in.chunk = 2 * blockSize
+	for {
+		p, err := batches.nextFrom(offset)
+		switch {
+		case errors.Is(err, io.EOF):
+			return header{}, false, nil
+		case err != nil:
+			return header{}, false, err
+		case p.damage != nil:
+			return header{base: p.damage.From, last: p.damage.From}, true, nil
+		case p.magic < 2 || p.batch.Count() > 0: // formats 0 and 1 have no empty batches
+			return p.header, true, nil
+		}
+	}
 }
 
 // explainSkipError returns the error for a failure of skipEmptyBatches. Reads take no lock, so retention may have caused it.

@@ -1,6 +1,8 @@
 package commitlog
 
 import (
+	"errors"
+	"math"
 	"slices"
 )
 
@@ -10,10 +12,7 @@ import (
 // Everything below the "recovery point" was synced before the crash. Segments there are trusted with their indexes, and are
 // read only if an index is missing or damaged. A "sealed" segment takes no more appends; only the last one is not sealed.
 type recovery struct {
-	status    *status
-	dir       *logDir
-	offsets   *logOffsets
-	segments  *segmentList
+	*core
 	metadata  *Metadata
 	producers *Producers
 	deleted   *deletedFiles
@@ -35,8 +34,8 @@ const (
 
 // run recovers the segments in toRecover and finds the end of the log.
 //
-// Afterwards every byte from the recovery point on belongs to a batch with the right checksum,
-// offsets ascend, and the indexes match the batches. Nothing that was durable below the
+// Afterwards every byte from the recovery point on belongs to a batch with the right checksum, or to known damage.
+// Offsets ascend, and the indexes match the batches. Nothing that was durable below the
 // recovery point is lost.
 func (rc *recovery) run() error {
 	all := rc.segments.list()
@@ -47,7 +46,12 @@ func (rc *recovery) run() error {
 		// lost records, and the log ends before s.
 		previousIsUnsynced := i > firstUnsynced
 		if previousIsUnsynced && rc.hasGapBefore(s, rc.offsets.end.Load()) {
-			return rc.removeFrom(all, i)
+			if s.base > rc.durableBelow() || s.base < rc.offsets.end.Load() {
+				rc.status.logger().Warn("truncating the log at a gap between segments",
+					"file", s.file.path(), "offset", rc.offsets.end.Load(), "bytes", s.size.Load())
+				return rc.removeFrom(all, i)
+			}
+			rc.noteMissingEnd(all[i-1], s.base)
 		}
 		kind, needsRecovery := rc.toRecover[s.base]
 		if !needsRecovery {
@@ -57,12 +61,16 @@ func (rc *recovery) run() error {
 			checkFrom = s.base // from here on, each segment in toRecover is checked as a whole
 		}
 		rc.segments.publish(all[:i+1]) // while s is recovered, it is the log's last segment
-		truncated, err := rc.recoverSegment(s, checkFrom)
+		limit := int64(math.MaxInt64)
+		if i+1 < len(all) {
+			limit = all[i+1].base
+		}
+		truncated, err := rc.recoverSegment(s, checkFrom, limit)
 		if err != nil {
 			return err
 		}
 		// Damage in the unsynced part is the end of the log. Damage in an older segment is not: durable records follow it.
-		if truncated && i >= firstUnsynced {
+		if truncated && i >= firstUnsynced && rc.offsets.end.Load() < limit {
 			return rc.removeFrom(all, i+1)
 		}
 		if i+1 < len(all) { // write the producer snapshot at the next segment's base offset, if it is missing
@@ -100,19 +108,32 @@ func (rc *recovery) keepAll(all []*segment) error {
 }
 
 // loadEndAfterCleanStop sets the log's end offset to the end of its last segment s. It recovers s if the file is cut short despite the
-// clean stop.
+// clean stop, or does not end where that stop has left the recovery point.
 func (rc *recovery) loadEndAfterCleanStop(s *segment) error {
 	s.sealed = false
-	end, whole, err := s.findEnd()
+	last, whole, err := s.findLastBatch()
 	if err != nil {
 		return err
 	}
-	rc.offsets.end.Store(end)
-	if whole {
-		return nil
+	rc.offsets.end.Store(last.nextOffset())
+	if point := rc.options.RecoveryPoint; whole && (point == 0 || point == last.nextOffset() || last.size == 0) {
+		return rc.checkLastEpoch(s, last)
 	}
 	rc.toRecover[s.base] = rebuildIndexes // tells the loader about this recovery
-	_, err = rc.recoverSegment(s, s.base)
+	_, err = rc.recoverSegment(s, s.base, math.MaxInt64)
+	return err
+}
+
+// checkLastEpoch compares the last batch with the list of leader epochs. A follower tells its leader that epoch.
+func (rc *recovery) checkLastEpoch(s *segment, last header) error {
+	listed := rc.epochs.at(last.last)
+	if last.size == 0 || last.magic < 2 || listed < 0 || listed == last.epoch {
+		return nil
+	}
+	err := rc.reportFrom(s, func(v *view) (*damage, error) { return v.findContradiction(last.last) })
+	if errors.Is(err, ErrDamaged) {
+		return nil
+	}
 	return err
 }
 
@@ -123,12 +144,14 @@ func (rc *recovery) loadEndAfterCleanStop(s *segment) error {
 func (rc *recovery) hasGapBefore(s *segment, end int64) bool {
 	o := rc.options
 	gapIsNormal := s.base > end && (o.Config.Compact || s.base <= o.CleanedOffset)
-	if s.base == end || gapIsNormal {
-		return false
-	}
-	rc.status.logger().Warn("truncating the log at a gap between segments",
-		"file", s.file.path(), "offset", end, "bytes", s.size.Load())
-	return true
+	return s.base != end && !gapIsNormal
+}
+
+// noteMissingEnd reports a segment that ends before the next one begins, although the last stop has cost it nothing.
+func (rc *recovery) noteMissingEnd(s *segment, next int64) {
+	d := s.missingEnd(rc.offsets.end.Load(), next)
+	d.LeftOut = true
+	_ = rc.noteDamage(d) // the error only repeats d
 }
 
 // removeFrom removes the segments from index i on.

@@ -31,6 +31,7 @@ func (rc *recovery) nextLoadTrustsIndexes(s *segment) bool {
 func (rc *recovery) beginIndexRebuild(s *segment) error {
 	rc.offsets.end.Store(s.base)
 	s.bytesSinceEntry = 0
+	s.unindexedSize = 0
 	s.setMaxTimestamp(timestampOffset{record.NoTimestamp, s.base})
 	if err := rc.emptyOffsetIndex(s); err != nil {
 		return err

@@ -3,10 +3,14 @@ package commitlog
 import (
 	"errors"
 	"fmt"
+	"io"
+	"math"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
 // This file recovers one segment while its log is loaded.
@@ -14,9 +18,10 @@ import (
 // recoveryBuffer is how much of a segment is read at once, unless a batch is larger.
 const recoveryBuffer = 1 << 20
 
-// recoverSegment checks the batches of a segment, beginning at the offset checkFrom. It truncates the segment before the first
-// damaged batch, and updates its indexes. It moves the log's end offset to the segment's end, and updates the producers' state.
-func (rc *recovery) recoverSegment(s *segment, checkFrom int64) (truncated bool, err error) {
+// recoverSegment checks the batches of a segment, beginning at the offset checkFrom. It truncates a damaged end, and
+// updates the indexes. It moves the log's end offset to the segment's end, and updates the producers' state. limit is the base offset
+// of the next segment, or math.MaxInt64.
+func (rc *recovery) recoverSegment(s *segment, checkFrom, limit int64) (truncated bool, err error) {
 	rc.dir.changed = true // the next sync must include the directory
 	if rc.logIsUnused {
 		s.recoverEmpty()
@@ -35,7 +40,7 @@ func (rc *recovery) recoverSegment(s *segment, checkFrom int64) (truncated bool,
 			return false, err
 		}
 	}
-	truncated, err = rc.replayAndTruncate(s, startPosition)
+	truncated, err = rc.replayAndTruncate(s, startPosition, limit)
 	if err != nil {
 		return false, err
 	}
@@ -54,71 +59,160 @@ func (s *segment) recoverEmpty() {
 	s.indexes().times.resetLater()
 }
 
-// replayAndTruncate replays the batches from a position on, and truncates the file before the first damaged one.
-func (rc *recovery) replayAndTruncate(s *segment, startPosition int64) (truncated bool, err error) {
-	size := s.size.Load()
-	valid, err := rc.replay(s, startPosition, size)
+// replayAndTruncate replays the batches from a position on, and truncates the file where they end.
+func (rc *recovery) replayAndTruncate(s *segment, startPosition, limit int64) (truncated bool, err error) {
+	view, err := rc.openView(s)
 	if err != nil {
 		return false, err
 	}
-	if valid.size >= size {
-		return false, nil
+	defer view.close()
+	view.limit = limit
+	view.sealed = true // no append runs, so all bytes count
+	end, err := rc.replay(&view, startPosition)
+	if err != nil || end.damage == nil {
+		return false, err
 	}
-	rc.status.logger().Warn("truncating the damaged end of a log",
-		"file", s.file.path(), "offset", rc.offsets.end.Load(), "position", valid.size, "bytes", size-valid.size, "reason", valid.damage)
+	if err := rc.noteLostEnd(&view, end); err != nil {
+		return false, err
+	}
+	rc.status.logger().Warn("truncating the damaged end of a log", "file", s.file.path(),
+		"offset", rc.offsets.end.Load(), "position", end.position, "bytes", view.size-end.position, "reason", end.damage.Reason)
 	// Make it durable, or the damaged part could reappear behind new data.
-	truncateErr := s.file.truncate(valid.size)
+	truncateErr := s.file.truncate(end.position)
 	syncErr := s.file.sync()
 	if err := errors.Join(truncateErr, syncErr); err != nil {
 		return false, err
 	}
-	s.size.Store(valid.size)
+	s.size.Store(end.position)
 	return true, nil
 }
 
-// validPart is the beginning of a segment's file, up to the first damaged batch.
-type validPart struct {
-	size   int64
-	damage error // what is wrong with the next batch; nil at the end of the segment
+// replay reads a segment from a position on, and repeats what the append of its batches did. It returns the damaged piece at which
+// the segment must end, or the zero value.
+//
+// A crash explains only damage in the records that were not durable. Other damage stays in the segment until its repair, if intact
+// records follow it.
+func (rc *recovery) replay(v *view, startPosition int64) (end piece, err error) {
+	batches := v.verifyFrom(startPosition, rc.offsets.end.Load())
+	defer batches.release()
+	batches.in.chunk = recoveryBuffer
+	batches.recovers = true
+	batches.searchBelow = rc.durableBelow()
+	for {
+		if err := rc.stopSearchAtPreallocated(batches); err != nil {
+			return piece{}, err
+		}
+		p, err := batches.next()
+		switch {
+		case errors.Is(err, io.EOF):
+			return piece{}, nil
+		case err != nil:
+			return piece{}, err
+		case p.batch == nil && (p.damage.To > batches.searchBelow || p.damage.To == math.MaxInt64 || p.damage.From == v.limit):
+			return p, nil
+		case p.batch == nil:
+			p.damage.LeftOut = true
+			rc.offsets.end.Store(p.damage.To)
+			v.segment.indexAfterDamage()
+		default:
+			if d, err := rc.checkLastBatch(batches, p.header); d != nil || err != nil {
+				p.damage = d
+				return p, err
+			}
+			if err := rc.updateRecoveredState(v.segment, p); err != nil {
+				return piece{}, err
+			}
+		}
+		if err := v.reportIfAny(p.damage, nil); err != nil {
+			return piece{}, err
+		}
+	}
 }
 
-// replay reads a segment from a position on and repeats what the append of its batches did. A damaged batch ends the replay, and is
-// no error.
-func (rc *recovery) replay(s *segment, startPosition, size int64) (validPart, error) {
-	file, err := s.file.acquire()
-	if err != nil {
-		return validPart{}, err
+// durableBelow returns the offset below which the last stop cannot have changed the records.
+func (rc *recovery) durableBelow() int64 {
+	if rc.options.Clean || rc.options.KeptWrites {
+		return math.MaxInt64
 	}
-	defer s.file.release()
-	last := rc.offsets.end.Load() - 1
-	batches := batchReader{
-		read:  func(p []byte, off int64) error { return readFull(file, p, off) },
-		pos:   startPosition,
-		end:   size,
-		chunk: recoveryBuffer,
+	return rc.options.RecoveryPoint
+}
+
+// stopSearchAtPreallocated spares the verifier the search through the zeros at the end of a preallocated segment.
+func (rc *recovery) stopSearchAtPreallocated(batches *verifier) error {
+	if !rc.options.Config.Preallocate || batches.offset < max(rc.options.RecoveryPoint, rc.options.HighWatermark) {
+		return nil
 	}
-	for {
-		h, b, err := batches.next()
-		switch {
-		case errors.Is(err, kerr.CorruptMessage), errors.Is(err, record.ErrTruncated):
-			return validPart{size: h.position, damage: err}, nil
-		case err != nil:
-			return validPart{}, err
-		case b == nil: // the end of the segment
-			return validPart{size: h.position}, nil
-		}
-		if damage := checkOffsets(s.base, last, h); damage != nil {
-			return validPart{size: h.position, damage: damage}, nil
-		}
-		if damage := checkCRC(b); damage != nil {
-			return validPart{size: h.position, damage: damage}, nil
-		}
-		if err := rc.updateRecoveredState(s, h, b); err != nil {
-			return validPart{}, err
-		}
-		last = h.last
-		rc.offsets.end.Store(h.nextOffset())
+	_, hasHeader, err := batches.peek()
+	if !hasHeader {
+		batches.searchBelow = min(batches.searchBelow, batches.offset)
 	}
+	return err
+}
+
+// checkLastBatch returns damage if h is the last batch of the log, and nothing confirms the hole before it. No later batch would
+// reveal a wrong base offset, and the log would seem to be the longest of all replicas.
+func (rc *recovery) checkLastBatch(batches *verifier, h header) (*damage, error) {
+	due, o := rc.offsets.end.Load(), &rc.options
+	isConfirmed := h.base == due || h.magic < 2 || batches.limit < math.MaxInt64 ||
+		h.nextOffset() == o.RecoveryPoint || h.nextOffset() == o.HighWatermark || h.base <= o.CleanedOffset
+	if isConfirmed {
+		return nil, nil
+	}
+	if _, hasAfter, err := batches.peek(); hasAfter || err != nil {
+		return nil, err
+	}
+	if holesBelow, err := rc.dir.holesBelow(); h.base < holesBelow || err != nil {
+		return nil, err
+	}
+	d := batches.contradict(h, "the last batch has the offsets %d to %d, and %d is due", h.base, h.last, due)
+	d.From = due
+	d.To = due + h.nextOffset() - h.base
+	return d, nil
+}
+
+// noteLostEnd is called before a segment is truncated at a damaged piece. If the last stop does not explain the damage, the replica
+// may have acknowledged these records. Their bytes are then set aside, and the log counts as short.
+func (rc *recovery) noteLostEnd(v *view, end piece) error {
+	d := end.damage
+	if d.From >= rc.durableBelow() && d.Kind != contradiction || d.From == v.limit {
+		return nil
+	}
+	if isTorn, err := v.isUnfinishedWrite(end.position); isTorn && d.From >= rc.options.RecoveryPoint || err != nil {
+		return err
+	}
+	lost := offsetRange{d.From, max(d.From+1, rc.options.RecoveryPoint, rc.options.HighWatermark)}
+	if d.Kind == contradiction {
+		lost.to = d.To
+	}
+	if rc.options.Aside != nil {
+		if err := v.copyDamagedAside(rc.options.Aside, lost, end.position, v.size); err != nil {
+			return err
+		}
+	}
+	rc.offsets.lostBelow.Store(lost.to)
+	d.To = lost.to
+	d.Found = time.Now()
+	rc.reportEnded(*d, replicastatus.DamageRemoved, "the log is truncated before its damaged end, and copies the rest from other replicas")
+	return nil
+}
+
+// isUnfinishedWrite reports whether the bytes from a position on are what a killed process leaves: the beginning of a batch, or
+// the zeros of a preallocated file.
+func (v *view) isUnfinishedWrite(position int64) (bool, error) {
+	head := make([]byte, min(longestHeader, v.size-position))
+	if err := readPadded(v.file, head, position); err != nil {
+		return false, err
+	}
+	h, complete, parseErr := parseHeader(head)
+	switch {
+	case v.cfg.Load().Preallocate, !complete:
+		return true, nil
+	case parseErr != nil || position+h.size <= v.size:
+		return false, nil
+	}
+	// The batch reaches past the file. If the checksum fits the bytes that are there, only its length is wrong.
+	err := checkCRCInFile(v.file, position, v.size-position)
+	return err != nil, unlessBadBatch(err)
 }
 
 // checkOffsets returns an error if the offsets of a batch are not above the previous batch's last offset, or are too far from the
@@ -130,18 +224,21 @@ func checkOffsets(base, last int64, h header) error {
 	return nil
 }
 
-// updateRecoveredState adds a valid batch to the indexes, the leader epochs and the producers' state.
-func (rc *recovery) updateRecoveredState(s *segment, h header, b []byte) error {
-	if err := s.addToIndexes(h, rc.options.Config.IndexIntervalBytes); err != nil {
+// updateRecoveredState adds a batch with the right checksum to the indexes, the leader epochs and the producers' state.
+func (rc *recovery) updateRecoveredState(s *segment, p piece) error {
+	if err := s.addToIndexes(p.header, rc.offsets.end.Load(), rc.options.Config.IndexIntervalBytes); err != nil {
 		return err
 	}
-	if h.magic < 2 { // the old formats have neither leader epochs nor producers
+	rc.offsets.end.Store(p.nextOffset())
+	if p.magic < 2 { // the old formats have neither leader epochs nor producers
 		return nil
 	}
-	if err := rc.metadata.assignAndSaveEpoch(h.epoch, h.base); err != nil {
-		return err
+	if p.damage == nil {
+		if err := rc.metadata.assignAndSaveEpoch(p.epoch, p.base); err != nil {
+			return err
+		}
 	}
-	if ended := rc.producers.state.Append(b); ended != nil && ended.Aborted {
+	if ended := rc.producers.state.Append(p.batch); ended != nil && ended.Aborted {
 		return s.indexes().txns.addCompleted(ended)
 	}
 	return nil

@@ -26,6 +26,9 @@ type Replacement struct {
 // Replace begins a segment that will replace the segments in old: at least one, without gaps
 // between them. Errors wrap kerr.KafkaStorageError, and vfs.IsNoSpace tells whether the disk is full.
 func (c *Compaction) Replace(old []Sealed) (*Replacement, error) {
+	if !c.compactor.replacing.CompareAndSwap(false, true) {
+		return nil, fmt.Errorf("another segment of %s is being replaced: %w", c.compactor.status.partition, ErrCompactionObsolete)
+	}
 	r := &Replacement{compaction: c, last: old[0].BaseOffset - 1}
 	for _, s := range old {
 		r.old = append(r.old, s.segment)
@@ -57,6 +60,10 @@ func (r *Replacement) create() (err error) {
 		return err
 	}
 	s.setMaxTimestamp(timestampOffset{record.NoTimestamp, s.base})
+	s.timestampProof.Store(provenByAll)
+	if !r.compaction.isRepair { // compaction passes on entries that it has checked
+		s.indexes().txns.setVerified(s.base, math.MaxInt64)
+	}
 	return s.indexes().txns.file.remove() // the index of aborted transactions begins without a file
 }
 
@@ -84,10 +91,10 @@ func (r *Replacement) Append(batches []byte) error {
 			return err
 		}
 		h.position = position
-		r.last = h.last
-		if err := s.addToIndexes(h, r.indexInterval()); err != nil {
+		if err := s.addToIndexes(h, r.last+1, r.indexInterval()); err != nil {
 			return r.failed(err)
 		}
+		r.last = h.last
 		position += h.size
 		rest = next
 	}
@@ -95,13 +102,13 @@ func (r *Replacement) Append(batches []byte) error {
 	return nil
 }
 
-// indexInterval returns the topic's index.interval.bytes. If an index is full or cannot be checked, it returns an interval so
-// large that no further entry is added, because an index must not exceed segment.index.bytes.
+// indexInterval returns the topic's index.interval.bytes. If an index is full or cannot be checked, it returns noEntries,
+// because an index must not exceed segment.index.bytes.
 func (r *Replacement) indexInterval() int32 {
 	offsetsFull, offsetsErr := r.segment.indexes().offsets.full()
 	timesFull, timesErr := r.segment.indexes().times.full()
 	if offsetsFull || timesFull || offsetsErr != nil || timesErr != nil {
-		return math.MaxInt32
+		return noEntries
 	}
 	return r.compaction.compactor.cfg.Load().IndexIntervalBytes
 }
@@ -165,7 +172,7 @@ func (r *Replacement) Discard() {
 	if r.ended {
 		return
 	}
-	r.end()
+	defer r.end() // the next replacement may begin only when these files are gone
 	r.segment.discard()
 	for _, f := range r.segment.files() {
 		if err := r.compaction.compactor.dir.remove(f.name()); err != nil {
@@ -176,10 +183,14 @@ func (r *Replacement) Discard() {
 
 // end releases the file that r.create has opened for writing. Further calls do nothing.
 func (r *Replacement) end() {
-	if r.file != nil && !r.ended {
+	if r.ended {
+		return
+	}
+	if r.file != nil {
 		r.segment.file.release()
 	}
 	r.ended = true
+	r.compaction.compactor.replacing.Store(false)
 }
 
 // failed turns an I/O error into one that wraps kerr.KafkaStorageError.

@@ -150,7 +150,7 @@ func TestReplacementKeepsAbortedTransactionsAfterPowerLoss(t *testing.T) {
 	old := l.Sealed()[1]
 	r, err := compaction.Replace([]Sealed{old})
 	must(t, err)
-	in, err := old.Open(old.BaseOffset, 300, nil)
+	in, err := old.Open(old.BaseOffset, 300)
 	must(t, err)
 	batch, last, err := in.Next()
 	must(t, err)

@@ -142,6 +142,7 @@ func (d *durableBatches) skipIndexed(ends indexEnds) error {
 // indexRemaining adds the remaining batches to the indexes, as an append does. interval is index.interval.bytes.
 func (d *durableBatches) indexRemaining(ends indexEnds, interval int32) error {
 	for {
+		due := d.endOffset
 		h, more, err := d.next()
 		if err != nil || !more {
 			return err
@@ -152,7 +153,7 @@ func (d *durableBatches) indexRemaining(ends indexEnds, interval int32) error {
 		if needsEntry && ends.offsetIndexIsEmpty() {
 			return errIndexesUnusable
 		}
-		if err := d.segment.addToIndexes(h, interval); err != nil {
+		if err := d.segment.addToIndexes(h, due, interval); err != nil {
 			return err
 		}
 	}

@@ -99,11 +99,12 @@ func TestRecoveryWithoutIndexesBelowTheCheckpoint(t *testing.T) {
 			must(t, vfs.WriteFile(mem, file, damaged, true))
 			o.FS = mem
 			l := mustOpen(t, o)
-			if l.EndOffset() != 3 {
-				t.Errorf("the log ends at %d, want 3 because of the damage below the recovery point", l.EndOffset())
+			if found := l.Damage(); l.EndOffset() != 10 || len(found) != 1 || found[0].From != 3 || found[0].To != 4 {
+				t.Errorf("the log ends at %d with the damage %+v, want 10 and damage at offset 3", l.EndOffset(), found)
 			}
+			must(t, l.Repair(t.Context(), RepairOptions{Replicas: offering(content)}))
 			must(t, l.Close(context.Background()))
-			checkClosed(t, mem, o.Dir, 0, 3)
+			checkClosed(t, mem, o.Dir, 0, 10)
 		})
 	}
 }

@@ -105,7 +105,7 @@ func (a *appender) roll(base int64) (err error) {
 	a.dir.changed = true // the next Sync must make the new segment's name durable
 	old.rolledMS.Store(s.created.UnixMilli())
 	a.flusher.rolled()
-	a.tail.reset(s, base, 0) // the tail remembers the newest batches of the active segment, which has none yet
+	a.reader.tail.reset(s, base, 0) // the tail remembers the newest batches of the active segment, which has none yet
 	// Readers use the published list without a lock. Limiting its capacity makes append copy it.
 	list := a.segments.list()
 	a.segments.publish(append(list[:len(list):len(list)], s))

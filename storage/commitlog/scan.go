@@ -34,7 +34,7 @@ func (s *scanner) next() (h header, more bool, err error) {
 	if s.pos < s.blockPos || s.pos+record.HeaderSize > s.blockPos+s.blockLen { // the header is not entirely in the block
 		s.blockPos = s.pos
 		s.blockLen = min(blockSize, s.end-s.pos)
-		if err := readFull(s.file, s.block[:s.blockLen], s.blockPos); err != nil {
+		if err := readPadded(s.file, s.block[:s.blockLen], s.blockPos); err != nil {
 			return header{}, false, err
 		}
 	}

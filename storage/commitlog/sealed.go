@@ -17,7 +17,7 @@ type Sealed struct {
 	NextOffset int64 // the base offset of the next segment
 	Size       int64 // in bytes, without indexes
 
-	dir     *logDir
+	reader  *Reader
 	segment *segment
 }
 
@@ -26,14 +26,14 @@ func (l *Log) Sealed() []Sealed {
 	list := l.segments.list()
 	sealed := make([]Sealed, len(list)-1)
 	for i := range sealed {
-		sealed[i] = sealedAt(&l.dir, list, i)
+		sealed[i] = l.Reader.sealedAt(list, i)
 	}
 	return sealed
 }
 
-func sealedAt(dir *logDir, list []*segment, i int) Sealed {
+func (rd *Reader) sealedAt(list []*segment, i int) Sealed {
 	s := list[i]
-	return Sealed{BaseOffset: s.base, NextOffset: list[i+1].base, Size: s.size.Load(), dir: dir, segment: s}
+	return Sealed{BaseOffset: s.base, NextOffset: list[i+1].base, Size: s.size.Load(), reader: rd, segment: s}
 }
 
 // IndexBytes returns the sizes of the offset index and the time index.
@@ -61,8 +61,8 @@ func (s Sealed) NewestTimestamp() (int64, error) {
 // the segment is empty or its records have no timestamps.
 func (s Sealed) FirstTimestamp() (int64, error) {
 	h, found, err := s.segment.headerAtPosition(0, s.Size)
-	if err != nil || !found {
-		return record.NoTimestamp, s.failed(err)
+	if !found { // a read of the batches reports damage
+		return record.NoTimestamp, s.failed(unlessBadBatch(err))
 	}
 	return h.maxTimestamp, nil
 }
@@ -70,7 +70,7 @@ func (s Sealed) FirstTimestamp() (int64, error) {
 // Modified returns when the segment's file was last written. A segment that compaction wrote
 // has the time of the last segment that it replaced.
 func (s Sealed) Modified() (time.Time, error) {
-	info, err := s.dir.fs.Stat(s.segment.file.path())
+	info, err := s.reader.dir.fs.Stat(s.segment.file.path())
 	if err != nil {
 		return time.Time{}, s.failed(err)
 	}
@@ -82,59 +82,58 @@ func (s Sealed) failed(err error) error {
 	if err == nil || errors.Is(err, kerr.CorruptMessage) {
 		return err
 	}
-	return s.dir.status.storageError("reading a segment", err)
+	return s.reader.status.storageError("reading a segment", err)
 }
 
-// BatchReader reads the batches of a sealed segment in order. It can go on after the segment
+// BatchReader reads and checks the batches of a sealed segment in order. It can go on after the segment
 // was removed. Only one goroutine may use it.
 type BatchReader struct {
-	sealed Sealed
-	in     batchReader
+	sealed  Sealed
+	from    int64
+	batches *verifier
+	hasTxns bool // it has met a batch of a transaction
 }
 
-// Open returns a reader that begins at, or shortly before, the first batch that ends at or above offset. chunk is the
-// number of bytes that it reads at once, unless a batch is larger. It reads into buf, which it replaces by
-// a larger buffer if needed (see BatchReader.Buffer). The caller must close the reader.
-func (s Sealed) Open(offset int64, chunk int, buf []byte) (*BatchReader, error) {
-	file, err := s.segment.file.acquire()
+// Open returns a reader that begins at the first batch that ends at or above offset. chunk is the
+// number of bytes that it reads at once, unless a batch is larger. The caller must close the reader.
+func (s Sealed) Open(offset int64, chunk int) (*BatchReader, error) {
+	view, err := s.reader.openView(s.segment)
 	if err != nil {
 		return nil, s.failed(err)
 	}
-	r := &BatchReader{sealed: s, in: batchReader{
-		read:  func(p []byte, off int64) error { return readFull(file, p, off) },
-		end:   s.Size,
-		chunk: int64(chunk),
-		buf:   buf[:0],
-	}}
-	if _, r.in.pos, err = s.segment.indexes().offsets.lookup(offset); err != nil {
-		r.Close()
+	batches, err := view.verifyAt(offset)
+	if err != nil {
+		view.close()
 		return nil, s.failed(err)
 	}
-	return r, nil
+	batches.in.chunk = int64(chunk)
+	return &BatchReader{sealed: s, from: offset, batches: batches}, nil
 }
 
 // Next returns the next batch, in any format (see record.NextEntry), and its last offset, or
 // io.EOF at the end of the segment. The bytes are valid until the next call. The error wraps
-// kerr.CorruptMessage if there is no complete batch or its checksum is wrong, otherwise
-// kerr.KafkaStorageError.
+// ErrDamaged if the batch is damaged, otherwise kerr.KafkaStorageError.
 func (r *BatchReader) Next() (b record.Batch, lastOffset int64, err error) {
-	h, raw, err := r.in.next()
+	p, err := r.batches.nextIntact(r.from)
 	switch {
-	case errors.Is(err, record.ErrTruncated):
-		return nil, 0, errors.Join(err, kerr.CorruptMessage)
+	case errors.Is(err, io.EOF):
+		return nil, 0, io.EOF
 	case err != nil:
 		return nil, 0, r.sealed.failed(err)
-	case raw == nil:
-		return nil, 0, io.EOF
 	}
-	if err := checkCRC(raw); err != nil {
-		return nil, 0, err
+	// The caller relies on the aborted transactions that it has asked for. Their index was not checked then if it listed none.
+	if s := r.sealed; !r.hasTxns && p.isTransactional() {
+		r.hasTxns = true
+		s.segment.noteTransactional(p)
+		if _, err := s.reader.AbortedTransactions(p.base, s.NextOffset); err != nil {
+			return nil, 0, err
+		}
 	}
-	return raw, h.last, nil
+	return p.batch, p.last, nil
 }
 
-// Buffer returns the buffer, which the next reader can use.
-func (r *BatchReader) Buffer() []byte { return r.in.buf }
-
 // Close releases the file.
-func (r *BatchReader) Close() { r.sealed.segment.file.release() }
+func (r *BatchReader) Close() {
+	r.batches.release()
+	r.batches.close()
+}

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"io/fs"
+	"math"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -28,7 +29,6 @@ type segment struct {
 	rangeEnds rangeEnds    // remembers where recent reads ended, so that the next ones need no lookup
 
 	bytesSinceEntry     int64 // bytes appended since the last index entry
-	allocated           int64 // the position up to which disk blocks were requested ahead of the appends; see allocateAhead
 	created             time.Time
 	jitterMS            int64 // it rolls this much earlier than segment.ms
 	firstBatchTimestamp int64 // greatest timestamp of the first batch, from which segment.ms counts
@@ -41,9 +41,12 @@ type segment struct {
 
 	// The small fields stand together, so that a segment fits a smaller size class of the allocator.
 	firstBatchTimestampKnown bool
-	sealed                   bool        // the indexes are complete and have their final size
-	synced                   bool        // all files are durable; loading or a sync sets it, and a write to the segment clears it
-	origin                   indexOrigin // what is needed to set lazyIndexes
+	sealed                   bool         // the indexes are complete and have their final size
+	synced                   bool         // all files are durable; loading or a sync sets it, and a write to the segment clears it
+	timestampProof           atomic.Int32 // how far maxTimestamp is confirmed; see confirmMaxTimestamp
+	allocated                int32        // the position up to which disk blocks were requested ahead of the appends; see allocateAhead
+	unindexedSize            int32        // the size of the last batch if it has no index entry, or 0
+	origin                   indexOrigin  // what is needed to set lazyIndexes
 }
 
 // jitter returns a random value for segment.jitterMS, so that not all logs roll at the same time.
@@ -78,6 +81,7 @@ func (s *segment) create(cfg *config.Topic) error {
 	}
 	s.maxTimestamp = timestampOffset{record.NoTimestamp, s.base}
 	s.maxTimestampKnown = true
+	s.timestampProof.Store(provenByAll)
 	return s.indexes().txns.truncateEntries(0) // empties the index, if a crash has left one
 }
 
@@ -93,9 +97,11 @@ func (s *segment) discard() {
 	}
 }
 
-// addToIndexes updates indexes and timestamps for a batch that is in the file. The indexes are sparse: they get an entry only
-// after more than indexInterval bytes.
-func (s *segment) addToIndexes(h header, indexInterval int32) error {
+// addToIndexes updates indexes and timestamps for a batch that is in the file. due is the offset after the batch before it.
+//
+// The indexes are sparse: they get an entry only after more than indexInterval bytes. The batches on both sides of a hole get one too,
+// because nothing else confirms their base offsets; see verifier. With the interval noEntries, no batch gets one.
+func (s *segment) addToIndexes(h header, due int64, indexInterval int32) error {
 	if h.position == 0 {
 		s.firstBatchTimestamp = h.maxTimestamp
 		s.firstBatchTimestampKnown = true
@@ -105,7 +111,14 @@ func (s *segment) addToIndexes(h header, indexInterval int32) error {
 		return err
 	}
 	greatest = s.raiseMaxTimestamp(greatest, h)
-	if s.bytesSinceEntry > int64(indexInterval) {
+	followsHole := h.followsHole(due) && indexInterval != noEntries
+	if followsHole && s.unindexedSize > 0 {
+		if err := s.indexes().offsets.add(due-1, h.position-int64(s.unindexedSize)); err != nil {
+			return err
+		}
+	}
+	s.unindexedSize = int32(h.size)
+	if followsHole || s.bytesSinceEntry > int64(indexInterval) {
 		if err := s.indexes().offsets.add(h.last, h.position); err != nil {
 			return err
 		}
@@ -113,9 +126,19 @@ func (s *segment) addToIndexes(h header, indexInterval int32) error {
 			return err
 		}
 		s.bytesSinceEntry = 0
+		s.unindexedSize = 0
 	}
 	s.bytesSinceEntry += h.size
 	return nil
+}
+
+// noEntries is an index interval for an index that is full.
+const noEntries = math.MaxInt32
+
+// indexAfterDamage gives the next batch an entry, so that no search has to read the damaged bytes before it.
+func (s *segment) indexAfterDamage() {
+	s.unindexedSize = 0
+	s.bytesSinceEntry = noEntries
 }
 
 // headerAtPosition reads the header of the batch that begins at position. found is false if that batch reaches past the position end.
@@ -218,6 +241,7 @@ func (s *segment) truncate(end, size int64) error {
 	s.sealed = false
 	s.synced = false
 	s.bytesSinceEntry = 0
+	s.unindexedSize = 0
 	s.allocated = 0
 	if size == 0 {
 		s.created = time.Now()

@@ -43,7 +43,7 @@ func (s *segment) checkTxnIndex() error {
 	if !s.origin.hasTxns {
 		return nil
 	}
-	return s.indexes().txns.check(s.base)
+	return s.indexes().txns.load(s.base)
 }
 
 // releaseEmptyIndexes frees the memory and the descriptors of the indexes of a new, empty segment. The segment must not be in

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"slices"
 	"sort"
 	"sync/atomic"
@@ -67,7 +68,7 @@ func (sl *segmentList) retryIfReplaced(use func(list []*segment) error) error {
 	for {
 		list := sl.current.Load()
 		err := use(*list)
-		if err == nil || sl.current.Load() == list {
+		if err == nil || sl.current.Load() == list && !errors.Is(err, errTruncated) {
 			return err
 		}
 	}

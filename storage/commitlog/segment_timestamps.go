@@ -62,7 +62,8 @@ func (s *segment) findMaxTimestamp(size int64) error {
 		return err
 	}
 	s.setMaxTimestamp(greatest)
-	return s.file.eachHeader(from, size, func(h header) { greatest = s.raiseMaxTimestamp(greatest, h) })
+	s.timestampProof.Store(unproven)
+	return unlessBadBatch(s.file.eachHeader(max(from, 0), size, func(h header) { greatest = s.raiseMaxTimestamp(greatest, h) }))
 }
 
 // firstTimestamp returns the timestamp from which segment.ms counts; ok is false if the segment
@@ -73,11 +74,8 @@ func (s *segment) firstTimestamp() (ts int64, ok bool, err error) {
 	}
 	if !s.firstBatchTimestampKnown {
 		h, found, err := s.headerAtPosition(0, s.size.Load())
-		if err != nil {
-			return 0, false, err
-		}
-		if !found {
-			return 0, false, nil
+		if !found { // a damaged batch must not stop appends
+			return 0, false, unlessBadBatch(err)
 		}
 		s.firstBatchTimestamp = h.maxTimestamp
 		s.firstBatchTimestampKnown = true

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -21,7 +22,8 @@ type status struct {
 	partition  protocol.TopicPartition
 	baseLogger *slog.Logger // see logger
 	failure    atomic.Pointer[error]
-	observer   Observer    // is told about changes of the log
+	observer   Observer // is told about changes of the log
+	onDamage   func(replicastatus.Damage)
 	observed   atomic.Bool // the observer has asked to be told about the next change; see ObserveNextChange
 
 	// Guarded by the log's mu.
@@ -77,7 +79,10 @@ func (st *status) checkOpen() error {
 	return nil
 }
 
-// storageError returns err as an error that wraps kerr.KafkaStorageError.
+// storageError returns err as an error that wraps kerr.KafkaStorageError. An error about damage keeps its own code; see ErrDamaged.
 func (st *status) storageError(doing string, err error) error {
+	if errors.Is(err, ErrDamaged) {
+		return err
+	}
 	return fmt.Errorf("%s of %s: %w: %w", doing, st.partition, err, kerr.KafkaStorageError)
 }

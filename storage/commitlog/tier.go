@@ -18,7 +18,6 @@ type Tier struct {
 	*core
 	metadata  *Metadata
 	producers *Producers
-	flusher   *Flusher
 	appender  *appender
 
 	snapshotsChecked sync.Once // the search for missing producer snapshots runs only once; see completeSnapshots

@@ -25,7 +25,55 @@ type SealedFiles struct {
 	Epochs                 []byte // all leader epochs of the log below Next
 	TxnIndex               []byte // nil if the segment aborts no transaction
 
-	file *cachedFile
+	file    *cachedFile
+	segment *segment
+	reader  *Reader
+}
+
+// Verify checks the batches and the indexes, so that no damage reaches remote storage. It calls pause between its steps. The error
+// wraps ErrDamaged or kerr.KafkaStorageError.
+func (f *SealedFiles) Verify(pause func()) error {
+	rd, s := f.reader, f.segment
+	if err := f.checkUndamaged(); err != nil {
+		return err
+	}
+	view, err := rd.openView(s)
+	if err != nil {
+		return rd.status.storageError("checking a segment for its copy", err)
+	}
+	defer view.close()
+	var sincePause int64
+	err = view.scrub(s.base, f.Next, func(_, bytes int64) bool {
+		if sincePause += bytes; sincePause >= verifierChunk {
+			sincePause = 0
+			pause()
+		}
+		return true
+	})
+	if err != nil {
+		return rd.status.storageError("checking a segment for its copy", err)
+	}
+	if err := f.checkUndamaged(); err != nil {
+		return err
+	}
+	_, err = rd.AbortedTransactions(max(s.base, rd.offsets.localStart()), f.Next)
+	return err
+}
+
+// checkUndamaged returns an error if the segment is damaged, or if its producer snapshot may lack damaged batches.
+func (f *SealedFiles) checkUndamaged() error {
+	for _, d := range f.reader.knownDamage() {
+		if d.Segment == f.segment.base {
+			return f.reader.damageError(d)
+		}
+	}
+	if d := f.reader.findLeftOut(0, f.Next); d != nil {
+		return f.reader.damageError(*d)
+	}
+	if f.reader.segments.dropped(f.segment) { // a repair may have ended the damage that these files have
+		return f.reader.status.storageError("checking a segment for its copy", errReplaced)
+	}
+	return nil
 }
 
 // Release releases the segment's file. It may be called more than once.
@@ -58,7 +106,7 @@ func (t *Tier) Open(from int64) (*SealedFiles, error) {
 // The argument part is nil if the whole segment is copied. OpenStablePart (tier_part.go) copies only the batches below the last
 // stable offset, to free full disks. Then part describes these batches, and s has been shortened to end with them.
 func (t *Tier) syncAndOpen(s Sealed, base int64, part *firstBatches) (*SealedFiles, error) {
-	if err := t.flusher.Sync(s.NextOffset); err != nil {
+	if err := t.appender.flusher.Sync(s.NextOffset); err != nil {
 		return nil, err
 	}
 	f, err := t.collectFiles(s, base, part)
@@ -79,7 +127,7 @@ func (t *Tier) candidate(from int64) (s Sealed, base int64, ok bool) {
 	first := max(0, indexOfSegment(list, from)) // the index of the segment that contains this offset
 	// Segment i is sealed if it has a successor, and is stable if that successor begins at or below the last stable offset.
 	for i := first; i+1 < len(list) && list[i+1].base <= stable; i++ {
-		if s := sealedAt(&t.dir, list, i); s.Size > 0 {
+		if s := t.appender.reader.sealedAt(list, i); s.Size > 0 {
 			return s, list[first].base, true
 		}
 	}
@@ -88,7 +136,7 @@ func (t *Tier) candidate(from int64) (s Sealed, base int64, ok bool) {
 
 // collectFiles reads the indexes, the epochs and the snapshot of a segment, and opens its file. Its arguments are those of syncAndOpen.
 func (t *Tier) collectFiles(s Sealed, base int64, part *firstBatches) (f *SealedFiles, err error) {
-	f = &SealedFiles{Base: base, Next: s.NextOffset, file: &s.segment.file}
+	f = &SealedFiles{Base: base, Next: s.NextOffset, file: &s.segment.file, segment: s.segment, reader: s.reader}
 	f.Epochs = formatEpochs(epochsBelow(t.metadata.epochs.all(), f.Next))
 	if f.MaxTimestamp, err = s.NewestTimestamp(); err != nil {
 		return nil, err

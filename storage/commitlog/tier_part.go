@@ -37,7 +37,7 @@ func (t *Tier) OpenStablePart(from int64, now time.Time) (*SealedFiles, error) {
 		return nil, nil
 	}
 	chosen := candidates[i]
-	s := Sealed{BaseOffset: chosen.base, Size: chosen.size.Load(), dir: &t.dir, segment: chosen}
+	s := Sealed{BaseOffset: chosen.base, Size: chosen.size.Load(), reader: t.appender.reader, segment: chosen}
 	oldest, err := s.FirstTimestamp()
 	if err != nil {
 		return nil, err

@@ -51,7 +51,7 @@ func (t *Tier) saveEpochsAndFindFirstNeeded() (int64, error) {
 	// An epoch that the file of the leader epochs lacks is stored only in the batches. So write that file before they are deleted.
 	if err := t.metadata.write(); vfs.IsNoSpace(err) {
 		// Each sync writes this file too, so the epochs of the synced records are already in the file. Delete only those records.
-		copiedEnd = min(copiedEnd, t.flusher.SyncedOffset())
+		copiedEnd = min(copiedEnd, t.appender.flusher.SyncedOffset())
 	} else if err != nil {
 		return 0, t.status.fail("writing the metadata", err)
 	}

@@ -1,6 +1,8 @@
 package commitlog
 
 import (
+	"errors"
+	"io"
 	"slices"
 )
 
@@ -62,11 +64,12 @@ func (t truncation) withinSegment(offset int64) error {
 	i := max(0, indexOfSegment(list, offset)) // the index of the segment that contains offset
 	s := list[i]
 	remaining, removed := list[:i+1], list[i+1:]
-	end, size, err := s.endAfterTruncation(offset)
+	end, size, err := l.endAfterTruncation(s, offset)
 	if err != nil {
 		return err
 	}
 	// Update the state in memory first, so that no reader looks for data that is being removed.
+	l.truncating.Add(1)
 	l.Flusher.truncate(end, size)
 	l.Compactor.onTruncated(end)
 	l.offsets.truncate(end)
@@ -74,6 +77,8 @@ func (t truncation) withinSegment(offset int64) error {
 	l.segments.publish(slices.Clip(remaining))
 	l.Reader.tail.reset(s, end, size) // the cached positions of the newest batches
 	s.size.Store(size)
+	lower(&l.Reader.loadedEnd, end)
+	l.truncating.Add(1)
 
 	// Now change the files.
 	if err := l.Retention.deleted.saveThenDropAll(slices.Backward(removed), t.save); err != nil {
@@ -86,6 +91,9 @@ func (t truncation) withinSegment(offset int64) error {
 		return err
 	}
 	t.forgetCommitted()
+	if err := l.forgetRemovedDamage(removedByTruncation); err != nil {
+		return err
+	}
 	if err := l.Producers.truncateEnd(end); err != nil {
 		return err
 	}
@@ -98,19 +106,26 @@ func (t truncation) withinSegment(offset int64) error {
 	return l.Metadata.writeCheckpoints() // now, and not only in the background: they must have the lowered offsets
 }
 
-// endAfterTruncation returns the end offset and the size that a truncation to offset gives the segment. Followers and clients only
-// know whole batches, so a batch that contains offset is removed as a whole.
-func (s *segment) endAfterTruncation(offset int64) (end, size int64, err error) {
-	oldSize := s.size.Load()
-	firstRemoved, found, err := s.findByOffset(offset, oldSize)
+const removedByTruncation = "a truncation has removed the records"
+
+// endAfterTruncation returns the end offset and the size that a truncation to offset gives a segment. Followers and clients only
+// know whole batches, so a batch that contains offset is removed as a whole. So is damage.
+func (c *core) endAfterTruncation(s *segment, offset int64) (end, size int64, err error) {
+	view, err := c.openView(s)
 	if err != nil {
 		return 0, 0, err
 	}
-	// If offset lies in a gap that compaction has left, the batch is not found or begins later. The segment then ends at offset.
-	if !found {
-		return offset, oldSize, nil
+	defer view.close()
+	firstRemoved, err := view.pieceAt(offset)
+	// If offset lies in a hole that compaction has left, the batch is not found or begins later. The segment then ends at offset.
+	if errors.Is(err, io.EOF) {
+		return offset, view.size, nil
 	}
-	return min(offset, firstRemoved.base), firstRemoved.position, nil
+	if firstRemoved.damage != nil {
+		_ = view.report(firstRemoved.damage) // the truncation ends it
+		firstRemoved.base = firstRemoved.damage.From
+	}
+	return min(offset, firstRemoved.base), firstRemoved.position, err
 }
 
 // forgetCommitted lowers CommittedOffset, the highest offset that the log has known as committed, to the log's new end. It also

@@ -1,8 +1,10 @@
 package commitlog
 
 import (
+	"errors"
 	"slices"
 
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -28,13 +30,17 @@ func (t truncation) emptyAndStartAt(offset int64) error {
 	l.Flusher.emptyAndUntouched = false // this flag lets Close skip the sync of an untouched log, but now the files change
 	list := l.segments.list()
 	l.Compactor.onEmptied()
+	l.truncating.Add(1)
 	l.offsets.reset(offset) // first, so that no reader looks for data that is being removed
-	l.noteTruncation(0)     // a move to another log directory must start over, because the producers' state is gone, too
+	l.Reader.loadedEnd.Store(0)
+	l.truncating.Add(1)
+	l.noteTruncation(0) // a move to another log directory must start over, because the producers' state is gone, too
 	if err := l.Retention.deleted.saveThenDropAll(slices.Backward(list), t.save); err != nil {
 		return l.status.fail("truncating", err)
 	}
 	t.forgetCommitted() // the removed records no longer count as committed
-	if err := l.startEmpty(offset); err != nil {
+	l.endDamage(func(damage) bool { return true }, replicastatus.DamageRemoved, removedByTruncation)
+	if err := errors.Join(l.dir.remove(damageFile), l.startEmpty(offset)); err != nil {
 		return l.status.fail("truncating", err)
 	}
 	if err := l.dir.syncOrFail(); err != nil {

@@ -2,9 +2,11 @@ package commitlog
 
 import (
 	"errors"
+	"hash/crc32"
 	"io/fs"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -17,27 +19,27 @@ import (
 // Concurrency: one appender, many readers. mu guards the fields below it.
 type txnIndex struct {
 	file cachedFile // use it only between acquire (or create) and release
+	// isNeeded means that a check has met a batch of a transaction in the segment.
+	isNeeded atomic.Bool
 
 	mu sync.Mutex
 	// hasFile is true if the start has found the file, or if a write or truncation has succeeded. The file may be empty.
-	hasFile bool
-	// fileEntries is the number of entries in the file, or txnCountFromFileSize. A failed write can leave further bytes after them.
+	hasFile   bool
+	isDamaged bool   // a truncation has found the file changed, so checksum proves nothing
+	checksum  uint32 // of the entries in the file
+	// fileEntries is the number of entries in the file. A failed write can leave further bytes after them.
 	fileEntries int
+	// The index is known to be right about the segment's records between these relative offsets; see Reader.verifyTxns.
+	verifiedFrom, verifiedTo uint32
 	// tail has the entries that are not in the file yet. Readers use it after they have released mu,
 	// so its bytes are never overwritten.
 	tail []byte
 }
 
-// txnCountFromFileSize means that the file is as the start has found it, so its size gives the number of entries.
-const txnCountFromFileSize = -1
-
-// init sets up the index of the segment that begins at base. exists says whether its file exists.
+// init sets up the index of the segment that begins at base. exists says whether its file exists, which load must then read.
 func (x *txnIndex) init(dir *logDir, base int64, exists bool) {
 	x.file.init(dir, base, txnSuffix)
 	x.hasFile = exists
-	if exists {
-		x.fileEntries = txnCountFromFileSize
-	}
 }
 
 // exists reports whether the index has a file, or entries in memory.
@@ -94,27 +96,15 @@ func (x *txnIndex) flushLocked() error {
 		return err
 	}
 	defer x.file.release()
-	n, err := x.countFileEntries(file)
-	if err != nil {
-		return err
-	}
-	x.fileEntries = n // a full disk may take a part of tail, and the next write must begin at the same position
-	if _, err := file.WriteAt(x.tail, int64(n*txnEntrySize)); err != nil {
+	// A full disk may take a part of tail. The next write then begins at the same position.
+	if _, err := file.WriteAt(x.tail, int64(x.fileEntries*txnEntrySize)); err != nil {
 		return err
 	}
 	x.hasFile = true
-	x.fileEntries = n + len(x.tail)/txnEntrySize
+	x.fileEntries += len(x.tail) / txnEntrySize
+	x.checksum = crc32.Update(x.checksum, crc32.IEEETable, x.tail)
 	x.tail = nil
 	return nil
-}
-
-// countFileEntries returns the number of entries in the file. The caller holds mu.
-func (x *txnIndex) countFileEntries(file vfs.File) (int, error) {
-	if x.fileEntries != txnCountFromFileSize {
-		return x.fileEntries, nil
-	}
-	size, err := file.Size()
-	return int(size) / txnEntrySize, err
 }
 
 // truncate removes the transactions whose marker is at offset or above.
@@ -130,10 +120,15 @@ func (x *txnIndex) truncate(offset int64) error {
 		keep = i + 1
 		return true
 	})
-	if err != nil {
+	isDamaged := errors.Is(err, errTxnIndex)
+	if err != nil && !isDamaged {
 		return err
 	}
-	return x.truncateEntries(keep)
+	err = x.truncateEntries(keep)
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.isDamaged = isDamaged // the next read reports it
+	return err
 }
 
 // truncateEntries keeps the first n entries.
@@ -143,23 +138,26 @@ func (x *txnIndex) truncateEntries(n int) error {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	x.isDamaged = false
 	if n == 0 { // drop the entries in memory even if the file cannot be read below
 		x.tail = nil
 	}
 	file, err := x.file.acquire()
 	if errors.Is(err, fs.ErrNotExist) {
-		x.tail = x.tail[:n*txnEntrySize] // no file, so all entries are here
+		x.tail = x.tail[:min(n*txnEntrySize, len(x.tail))] // no file, so all entries are here
+		x.fileEntries = 0
+		x.checksum = 0
 		return nil
 	}
 	if err != nil {
 		return err
 	}
 	defer x.file.release()
-	inFile, err := x.countFileEntries(file)
-	if err != nil {
+	inFile := x.fileEntries
+	keptInFile := min(n, inFile)
+	if x.checksum, err = x.readBlocks(keptInFile, func(int, []byte) {}); err != nil {
 		return err
 	}
-	keptInFile := min(n, inFile)
 	if n > inFile { // keep the beginning of tail, too
 		x.tail = x.tail[:(n-inFile)*txnEntrySize]
 	} else {

@@ -21,7 +21,10 @@ func OS() FS { return osFS{} }
 
 type osFS struct{}
 
-func (osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
+func (fsys osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
+	if flag&Uncached != 0 {
+		return fsys.openUncached(name)
+	}
 	f, noAtime, err := openNoAtime(name, flag, perm)
 	if err != nil {
 		return nil, err

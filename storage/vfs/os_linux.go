@@ -77,3 +77,17 @@ func syncFS(f *os.File) error {
 	}
 	return nil
 }
+
+// setCacheBypass turns O_DIRECT on or off. It fails if the file system does not support that.
+func setCacheBypass(fd int, on bool) error {
+	flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0)
+	if err != nil {
+		return err
+	}
+	flags &^= unix.O_DIRECT
+	if on {
+		flags |= unix.O_DIRECT
+	}
+	_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, flags)
+	return err
+}

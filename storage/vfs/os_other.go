@@ -37,3 +37,6 @@ func submitSyncs([]File) (n int, await func(done func(i int, err error))) { retu
 
 // startWriting would start to write a file's data ahead of its sync. The sync writes the data anyway.
 func startWriting(File) error { return nil }
+
+// setCacheBypass would make reads bypass the page cache. After this error, the caller reads normally.
+func setCacheBypass(int, bool) error { return errors.ErrUnsupported }

@@ -1,0 +1,162 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+// repairs heals the damaged logs of this broker, one at a time. A replica keeps its role meanwhile, because it still stores new
+// records. Package commitlog does the work, with the batches that a donors fetches from the other replicas.
+type repairs struct {
+	shared *shared
+	damage *storage.Damage
+	table  *table
+	peers  Peers // nil without other brokers
+	logger *slog.Logger
+
+	wakeup chan struct{}
+	failed map[protocol.TopicPartition]*failedRepair // only the method run uses it
+	mu     sync.Mutex                                // held during a repair
+}
+
+// failedRepair says when a repair is tried again.
+type failedRepair struct {
+	pause   time.Duration
+	retryAt time.Time
+}
+
+// repairBackoff begins short, because another replica often lacks only the latest high watermark.
+var repairBackoff = backoff.Policy{First: 250 * time.Millisecond, Max: 15 * time.Second}
+
+// run repairs logs until ctx ends. stepDowns wakes it.
+func (r *repairs) run(ctx context.Context) {
+	for {
+		var retry <-chan time.Time
+		if next, isPending := r.round(ctx); isPending {
+			retry = time.After(time.Until(next))
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.wakeup:
+		case <-retry:
+		}
+	}
+}
+
+// round tries the repairs that are due. If some have failed, it returns when the next one is due.
+func (r *repairs) round(ctx context.Context) (next time.Time, isPending bool) {
+	damaged := r.damage.Partitions()
+	slices.SortFunc(damaged, protocol.TopicPartition.Compare)
+	maps.DeleteFunc(r.failed, func(tp protocol.TopicPartition, _ *failedRepair) bool {
+		_, found := slices.BinarySearchFunc(damaged, tp, protocol.TopicPartition.Compare)
+		return !found
+	})
+	for _, tp := range damaged {
+		failure := r.failed[tp]
+		if failure == nil || !time.Now().Before(failure.retryAt) {
+			failure = r.try(ctx, tp, failure)
+		}
+		if failure != nil && (!isPending || failure.retryAt.Before(next)) {
+			next = failure.retryAt
+			isPending = true
+		}
+	}
+	return next, isPending
+}
+
+// try repairs a log, and returns nil if that has succeeded. last is its previous failure, or nil.
+func (r *repairs) try(ctx context.Context, tp protocol.TopicPartition, last *failedRepair) *failedRepair {
+	err := r.repair(ctx, tp, nil)
+	if err == nil {
+		delete(r.failed, tp)
+		return nil
+	}
+	if last == nil {
+		last = new(failedRepair)
+		r.failed[tp] = last
+	}
+	wasBrief := last.pause < repairBackoff.Max
+	last.pause = repairBackoff.Next(last.pause)
+	last.retryAt = time.Now().Add(last.pause)
+	if lasts := wasBrief && last.pause == repairBackoff.Max; lasts && !errors.Is(err, commitlog.ErrUnrepairable) {
+		r.logger.Warn("cannot repair a damaged log yet; it will be tried again", "partition", tp.String(), "err", err)
+	}
+	return last
+}
+
+// repair tries to end the damage of a log. giveUp is commitlog.RepairOptions.GiveUp.
+func (r *repairs) repair(ctx context.Context, tp protocol.TopicPartition, giveUp func(from, to int64) error) error {
+	p := r.table.get(tp)
+	if p == nil { // the controller has not named the other replicas yet
+		return notLeaderError(tp)
+	}
+	current := p.roleState.Load()
+	if err := current.checkReplica(tp, NoEpoch); err != nil {
+		return err
+	}
+	if err := p.roleState.checkDisk(current.log); err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var pacer pacing.Pacer
+	err := current.log.Repair(ctx, commitlog.RepairOptions{
+		Replicas: donors{partition: p, peers: r.peers}.offers(ctx),
+		GiveUp:   giveUp,
+		Pace:     func(bytes int) { pacer.GiveWay(ctx, r.shared.producers, &pacing.Transfer, pacing.Work{Bytes: bytes}) },
+	})
+	p.watchers.notify(allChanges, nil) // the last stable offset may have moved
+	if err == nil && current.log.Damaged() {
+		async.Signal(r.wakeup) // the repair has found more
+	}
+	return err
+}
+
+// SkipDamage repairs the log of a partition that this broker leads, and gives up the offsets that no replica has intact. Each loss is
+// reported before its offsets leave the log. The other replicas then repair their logs from this one. The result has the losses, also
+// after an error. All replicas must answer, because any of them may have the records.
+func (r *Replicas) SkipDamage(ctx context.Context, tp protocol.TopicPartition) (losses []replicastatus.Loss, err error) {
+	p, err := r.Partition(tp)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.roleState.Load().checkLeader(tp, NoEpoch); err != nil {
+		return nil, err
+	}
+	err = r.repairs.repair(ctx, tp, func(from, to int64) error {
+		current := p.roleState.Load()
+		if err := current.checkLeader(tp, NoEpoch); err != nil {
+			return err
+		}
+		loss := replicastatus.Loss{
+			Topic: tp.Topic, TopicID: p.TopicID().String(), Partition: tp.Partition, From: from, To: to, Committed: to,
+			Cause: replicastatus.DamagedLog, Time: time.Now().UTC(), Leader: r.shared.broker, LeaderEpoch: current.leaderEpoch,
+		}
+		if err := r.shared.recordLosses(ctx, []replicastatus.Loss{loss}); err != nil {
+			return fmt.Errorf("report the loss: %w", err)
+		}
+		losses = append(losses, loss)
+		return nil
+	})
+	if errors.Is(err, commitlog.ErrReplicaAbsent) {
+		err = fmt.Errorf("%w: %w", err, kerr.ReplicaNotAvailable)
+	}
+	return losses, err
+}

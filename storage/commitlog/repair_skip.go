@@ -1,0 +1,156 @@
+package commitlog
+
+import (
+	"errors"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/producerstate"
+)
+
+// This file gives up offsets that no replica has. Empty batches take their place, which all clients skip. Markers among the lost
+// batches are built again. Otherwise a transaction would stay open, or share the outcome of its producer's next one.
+
+// skip gives up the offsets from c.next on, up to the first one that a replica has, or up to end.
+func (c *segmentCopy) skip(end int64) error {
+	from := c.next
+	to, err := c.findEndOfLoss(from, end)
+	if err != nil {
+		return err
+	}
+	if c.to == nil { // this is the rehearsal
+		c.next = to
+		return nil
+	}
+	markers, err := c.lostMarkers(from, to)
+	if err != nil {
+		return err
+	}
+	if err := c.repair.options.GiveUp(from, to); err != nil {
+		return err
+	}
+	c.repair.skipped += to - from
+	stops := append(slices.Collect(maps.Keys(markers)), to)
+	for _, e := range c.epochs.all() {
+		if from < e.offset && e.offset < to {
+			stops = append(stops, e.offset)
+		}
+	}
+	slices.Sort(stops)
+	for _, stop := range slices.Compact(stops) {
+		if c.next < stop {
+			if err := c.addFiller(c.next, stop); err != nil {
+				return err
+			}
+		}
+		if marker, isMarker := markers[stop]; isMarker {
+			if err := c.addBuilt(marker, stop); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// findEndOfLoss returns the first offset after from that a replica has, or end. It doubles its steps, and then halves them.
+func (c *segmentCopy) findEndOfLoss(from, end int64) (int64, error) {
+	lost, found := from, end
+	for step := int64(1); lost+1 < found; step *= 2 {
+		offset := lost + min(step, (found-lost)/2)
+		step = min(step, end-from) // against an overflow
+		_, err := c.findOffer(offset, end, c.mayHaveHoles(c.segment))
+		switch {
+		case errors.Is(err, ErrUnrepairable):
+			lost = offset
+		case err != nil:
+			return 0, err
+		default:
+			found = offset
+		}
+	}
+	return found, nil
+}
+
+// lostMarkers returns the markers that the offsets [from, to) must have had, by offset. The transaction index has those that abort.
+// Any other transaction that has ended there has committed. But if a recovery has built the index without the damaged batches, the
+// outcome is unknown, and the transaction is aborted.
+func (c *segmentCopy) lostMarkers(from, to int64) (map[int64]record.Batch, error) {
+	open := map[int64]producerstate.Producer{}
+	for _, p := range c.repair.producers.WithOpenTransaction() {
+		open[p.ID] = p
+	}
+	markers := map[int64]record.Batch{}
+	err := c.segment.indexes().txns.each(func(_ int, t AbortedTxn) bool {
+		if p, _ := c.repair.producers.Producer(t.ProducerID); from <= t.LastOffset && t.LastOffset < to {
+			markers[t.LastOffset] = record.EndTxnMarker(t.ProducerID, max(p.Epoch, 0), max(p.CoordinatorEpoch, 0), false, c.timestamp())
+		}
+		if p, isOpen := open[t.ProducerID]; isOpen && t.LastOffset >= from && t.FirstOffset <= p.TxnFirstOffset {
+			delete(open, t.ProducerID)
+		}
+		return true
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := c.dropEndingLater(open, to); err != nil {
+		return nil, err
+	}
+	commits := c.findLeftOut(from, to) == nil
+	offset := from
+	for _, id := range slices.Sorted(maps.Keys(open)) {
+		for markers[offset] != nil {
+			offset++
+		}
+		if p := open[id]; offset < to {
+			markers[offset] = record.EndTxnMarker(id, p.Epoch, max(p.CoordinatorEpoch, 0), commits, c.timestamp())
+		}
+	}
+	return markers, nil
+}
+
+// dropEndingLater removes the transactions that need no marker before an offset: a later marker commits them, or they are still open
+// at the end of the segment. If nothing shows which are open there, it removes all.
+func (c *segmentCopy) dropEndingLater(open map[int64]producerstate.Producer, from int64) error {
+	if len(open) == 0 {
+		return nil
+	}
+	atEnd, err := c.repair.log.Producers.snapshots.read(c.limit)
+	if err != nil {
+		clear(open)
+		return nil //nolint:nilerr // an open transaction is safer than a guessed commit
+	}
+	for _, p := range atEnd {
+		if p.TxnFirstOffset >= 0 && p.TxnFirstOffset < from {
+			delete(open, p.ID)
+		}
+	}
+	batches, err := c.verifyAt(from)
+	if err != nil {
+		return err
+	}
+	defer batches.release()
+	undecided := maps.Clone(open)
+	for len(undecided) > 0 {
+		p, err := batches.nextFrom(from)
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if p.batch == nil || p.magic < 2 || !p.batch.IsControl() {
+			continue
+		}
+		id := p.batch.ProducerID()
+		_, isUndecided := undecided[id]
+		if marker, isMarker, _ := record.ParseMarker(p.batch); isMarker && isUndecided {
+			delete(undecided, id)
+			if marker.Type == record.ControlCommit {
+				delete(open, id)
+			}
+		}
+	}
+	return nil
+}
