@@ -18,6 +18,7 @@
 //	gracchus-log-doubts.json          the logs that may have lost records, see [Doubts]
 //	gracchus-offset-limits            per log that is being written: no acknowledged offset reaches this one, see commitlog.Limit
 //	gracchus-aside.orders-0.….log     committed records that a truncation has removed, see [AsideFile]
+//	gracchus-damaged.orders-0.….log   damaged bytes that a repair has replaced
 //	orders-0/, orders-1/, …           partition logs, see package commitlog
 //	orders-2.<id>-delete/             a deleted partition, removed after file.delete.delay.ms
 //	orders-3.<id>-future/             the copy of a partition that moves here, see [Move]

@@ -203,6 +203,14 @@ func (c *core) reportEnded(d damage, state replicastatus.DamageState, detail str
 	c.status.onDamage(report)
 }
 
+// reportRewritten reports a damaged file of the log that needs no other replica, and is replaced at once.
+func (c *core) reportRewritten(name string, reason error, detail string) {
+	c.status.onDamage(replicastatus.Damage{
+		Topic: c.status.partition.Topic, Partition: c.status.partition.Partition, File: c.dir.join(name),
+		Reason: reason.Error(), Found: time.Now(), State: replicastatus.DamageRepaired, Detail: detail,
+	})
+}
+
 // forgetRemovedDamage ends the damage that is no longer a part of the log. The caller holds mu.
 func (c *core) forgetRemovedDamage(detail string) error {
 	if c.damage.Load() == nil {

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io/fs"
 	"iter"
 	"math/rand/v2"
 	"slices"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -15,6 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/testkit/seeds"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
@@ -80,7 +83,6 @@ func damageAndRepair(t *testing.T, rnd *rand.Rand) {
 	victim.catchUp(h.batches)
 	checkHealed(t, victim, h)
 	victim.kill()()
-	heal() // the list of epochs is read only at a start
 	checkHealed(t, victim, h)
 }
 
@@ -405,4 +407,59 @@ func TestUploadAndMoveStopAtDamage(t *testing.T) {
 			checkHealed(t, target, h)
 		})
 	}
+}
+
+// After a power failure, damage ends the log as a torn write does. Committed records that follow it are kept for the operator.
+func TestCommittedRecordsAfterATornBatchAreSetAside(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := plainScript(t, 8)
+		r := newTestReplica(t, 5000)
+		r.follow(h.batches)
+		r.Abandon()
+		r.flip(3, inRecords, 1)
+		r.options.HighWatermark = h.next
+		r.Log = mustOpen(t, r.options)
+		if saved := slices.Concat(r.aside...); r.EndOffset() != 3 || len(r.reports) > 0 || !bytes.HasSuffix(saved, slices.Concat(h.batches[4:]...)) {
+			t.Errorf("the log ends at %d, %d bytes are set aside, and the reports are %+v", r.EndOffset(), len(saved), r.reports)
+		}
+	})
+}
+
+// A sector that the disk cannot read is damage like any other.
+func TestUnreadableSectorIsRepaired(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := plainScript(t, 200)
+		r := newTestReplica(t, 100_000)
+		r.options.FS = badSector{r.disk}
+		r.kill()()
+		r.follow(h.batches)
+		r.scrubAll()
+		if found := r.Damage(); len(found) != 1 || found[0].From < 40 || found[0].To > 150 {
+			t.Fatalf("the damage is %+v, want that of one block", found)
+		}
+		must(t, r.Repair(t.Context(), RepairOptions{Replicas: offering(h.content())}))
+		if r.Damaged() || !bytes.Equal(r.content(), h.content()) {
+			t.Errorf("the log differs after its repair, and has the damage %+v", r.Damage())
+		}
+	})
+}
+
+// badSector cannot read the second block of any file from the disk.
+type badSector struct{ vfs.FS }
+
+func (b badSector) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	f, err := b.FS.OpenFile(name, flag, perm)
+	if err == nil && flag&vfs.Uncached != 0 {
+		f = badSectorFile{f}
+	}
+	return f, err
+}
+
+type badSectorFile struct{ vfs.File }
+
+func (f badSectorFile) ReadAt(p []byte, off int64) (int, error) {
+	if off < 2*blockSize && off+int64(len(p)) > blockSize {
+		return 0, syscall.EIO
+	}
+	return f.File.ReadAt(p, off)
 }

@@ -16,7 +16,9 @@
 //	00000000000000001000.snapshot    producer state before offset 1000
 //	leader-epoch-checkpoint          leader epoch → first offset
 //	partition.metadata               the topic's id
-//	gracchus-tiered                  if this empty file exists, older records may be in remote storage
+//	gracchus-damage.json             the damage that waits for its repair, if any
+//	gracchus-holes                   how far the holes reach that the log has copied, if any
+//	gracchus-tiered if this empty file exists, older records may be in remote storage
 //	gracchus-end-unknown             if this empty file exists, remote storage may have records past the log's end
 //
 // Only the last segment, the active one, is written to. All others are sealed: their indexes
@@ -36,6 +38,13 @@
 // offset are only in remote storage, and reading them returns [ErrRemote]. The log still keeps the leader
 // epochs of these records. After an unclean election, remote storage can have two segments with the same offsets
 // and different records, and the epochs show which of them belongs to this log. The files tier*.go implement this.
+//
+// # Damage
+//
+// A disk can return wrong bytes. A "verifier" checks the batches of a segment for all who pass them on: reads, compaction, uploads,
+// moves, the recovery and [Log.Scrub]. Only the newest records go out unchecked, because they come from memory. A "hole" is a range of
+// offsets without a batch, as compaction leaves them. What a check finds enters the log's list of damage, and [Log.Repair] ends it.
+// docs/design/damage.md has the reasons.
 //
 // # Durability
 //

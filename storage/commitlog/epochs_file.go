@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strconv"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -101,4 +102,36 @@ func formatEpochs(entries []epochStart) []byte {
 		b = fmt.Appendf(b, "%d %d\n", e.epoch, e.offset)
 	}
 	return b
+}
+
+// scrubEpochsFile writes the file anew if the disk has changed it. The next start would depend on it.
+func (m *Metadata) scrubEpochsFile() error {
+	if m.epochs.compareFile(m.epochs.all()) == nil {
+		return nil
+	}
+	m.mu.Lock() // the list may just be changing
+	defer m.mu.Unlock()
+	if m.epochs.dirty || m.status.checkOpen() != nil {
+		return nil
+	}
+	difference := m.epochs.compareFile(m.epochs.entries)
+	if !errors.Is(difference, errInvalidEpochsFile) {
+		return difference
+	}
+	m.reportRewritten(epochsFile, difference, "the file is written anew")
+	m.epochs.dirty = true
+	return m.saveEpochs()
+}
+
+// compareFile returns an error that wraps errInvalidEpochsFile unless the file has these entries.
+func (e *epochs) compareFile(entries []epochStart) error {
+	data, err := vfs.ReadFile(e.dir.fs, e.dir.join(epochsFile), maxCheckpointBytes)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	stored, err := parseEpochs(data)
+	if err == nil && !slices.Equal(stored, entries) {
+		return fmt.Errorf("%w: it has changed", errInvalidEpochsFile)
+	}
+	return err
 }

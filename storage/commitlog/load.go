@@ -99,7 +99,7 @@ func (ld *loader) readFiles(found listing) error {
 	if err := ld.dropStraySnapshots(); err != nil {
 		return err
 	}
-	if err := l.Metadata.loadEpochs(&l.segments, found.hasEpochs); err != nil {
+	if err := l.Metadata.loadEpochs(&l.segments, found.hasEpochs, o.lostNothing()); err != nil {
 		return err
 	}
 	ld.loadRemoteRange() // a tiered log may start below its first local segment

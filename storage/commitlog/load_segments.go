@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"fmt"
 	"math"
 )
@@ -75,7 +76,11 @@ func (ld *loader) checkIndexFiles(s *segment, present fileSet) error {
 		return nil
 	}
 	if err := s.checkTxnIndex(); err != nil {
-		l.status.logger().Warn("a segment has a damaged transaction index", "file", s.file.path(), "err", err)
+		if ld.options.lostNothing() && errors.Is(err, errTxnIndex) {
+			l.reportRewritten(fileName(s.base, txnSuffix), err, "the indexes are built anew")
+		} else {
+			l.status.logger().Warn("a segment has a damaged transaction index", "file", s.file.path(), "err", err)
+		}
 		ld.toRecover[s.base] = rebuildIndexes
 		return nil
 	}

@@ -2,10 +2,8 @@ package commitlog
 
 import (
 	"math/bits"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
 // IsOtherTopic reports whether a log with the stored id belongs to another topic than the one with id. A zero id is unknown, and
@@ -31,13 +29,5 @@ func isFlippedID(stored, id protocol.TopicID) bool {
 
 // reportDamagedID reports that the log has stopped using the content of partition.metadata.
 func (m *Metadata) reportDamagedID(reason error) {
-	m.status.onDamage(replicastatus.Damage{
-		Topic:     m.status.partition.Topic,
-		Partition: m.status.partition.Partition,
-		File:      m.dir.join(metadataFile),
-		Reason:    reason.Error(),
-		Found:     time.Now(),
-		State:     replicastatus.DamageRepaired,
-		Detail:    "The file is written anew, with the topic id from the controller.",
-	})
+	m.reportRewritten(metadataFile, reason, "the file is written anew, with the topic id from the controller")
 }

@@ -38,8 +38,8 @@ func (m *Metadata) loadTopicID() error {
 }
 
 // loadEpochs reads the leader epochs. If their file is missing or damaged, it collects them
-// from the batches.
-func (m *Metadata) loadEpochs(segments *segmentList, fileExists bool) error {
+// from the batches. lostNothing is that of the Options.
+func (m *Metadata) loadEpochs(segments *segmentList, fileExists, lostNothing bool) error {
 	err := fs.ErrNotExist
 	if fileExists {
 		err = m.epochs.load()
@@ -49,6 +49,8 @@ func (m *Metadata) loadEpochs(segments *segmentList, fileExists bool) error {
 		return nil
 	case errors.Is(err, errEmptyEpochsFile) && segments.size() == 0:
 		return nil // an empty file is right for an empty log, and Kafka creates it so
+	case errors.Is(err, errInvalidEpochsFile) && lostNothing:
+		m.reportRewritten(epochsFile, err, "the leader epochs are collected from the batches")
 	case errors.Is(err, errInvalidEpochsFile), errors.Is(err, errEmptyEpochsFile):
 		m.status.logger().Warn("collecting the leader epochs from the log", "err", err)
 	case errors.Is(err, fs.ErrNotExist): // collect the epochs without a warning

@@ -71,6 +71,9 @@ type Options struct {
 	Logger   *slog.Logger // nil discards all messages
 }
 
+// lostNothing reports whether the last stop has left all writes as they were. Otherwise a power failure may explain damage.
+func (o *Options) lostNothing() bool { return o.Clean || o.KeptWrites }
+
 // Disk describes the state of a log directory.
 type Disk interface {
 	// Path returns the directory's path.

@@ -131,7 +131,7 @@ func (rc *recovery) replay(v *view, startPosition int64) (end piece, err error) 
 
 // durableBelow returns the offset below which the last stop cannot have changed the records.
 func (rc *recovery) durableBelow() int64 {
-	if rc.options.Clean || rc.options.KeptWrites {
+	if rc.options.lostNothing() {
 		return math.MaxInt64
 	}
 	return rc.options.RecoveryPoint
@@ -174,8 +174,11 @@ func (rc *recovery) checkLastBatch(batches *verifier, h header) (*damage, error)
 // may have acknowledged these records. Their bytes are then set aside, and the log counts as short.
 func (rc *recovery) noteLostEnd(v *view, end piece) error {
 	d := end.damage
-	if d.From >= rc.durableBelow() && d.Kind != contradiction || d.From == v.limit {
+	if d.From == v.limit { // the bytes follow the segment's last offset
 		return nil
+	}
+	if d.From >= rc.durableBelow() && d.Kind != contradiction {
+		return rc.saveCommittedAfter(v, end)
 	}
 	if isTorn, err := v.isUnfinishedWrite(end.position); isTorn && d.From >= rc.options.RecoveryPoint || err != nil {
 		return err
@@ -194,6 +197,21 @@ func (rc *recovery) noteLostEnd(v *view, end piece) error {
 	d.Found = time.Now()
 	rc.reportEnded(*d, replicastatus.DamageRemoved, "the log is truncated before its damaged end, and copies the rest from other replicas")
 	return nil
+}
+
+// saveCommittedAfter sets the rest of a segment aside, if intact batches with committed records follow damage that a power failure
+// explains. The log cannot keep them, because all replicas may lack the records in between.
+func (rc *recovery) saveCommittedAfter(v *view, end piece) error {
+	lost := offsetRange{end.damage.From, rc.options.HighWatermark}
+	if lost.from >= lost.to || rc.options.Aside == nil || rc.options.Config.Preallocate {
+		return nil
+	}
+	batches := v.verifyFrom(end.position, lost.from)
+	defer batches.release()
+	if intact, found, err := batches.findIntactAfter(end.position); !found || intact.base >= lost.to {
+		return err
+	}
+	return v.copyDamagedAside(rc.options.Aside, lost, end.position, v.size)
 }
 
 // isUnfinishedWrite reports whether the bytes from a position on are what a killed process leaves: the beginning of a batch, or

@@ -15,6 +15,11 @@ type ScrubStep struct {
 // Scrub checks about maxBytes of the log from an offset on, with their index entries. It reads the batches from the disk, and leaves
 // the page cache as it is. Damage is no error: the log reports it. Errors wrap kerr.KafkaStorageError.
 func (l *Log) Scrub(from int64, maxBytes int) (step ScrubStep, err error) {
+	if from <= l.BaseOffset() && l.EndOffset() > 0 {
+		if err := l.Metadata.scrubEpochsFile(); err != nil {
+			return ScrubStep{Next: from}, l.status.storageError("scrubbing", err)
+		}
+	}
 	err = l.segments.retryIfReplaced(func(list []*segment) (err error) {
 		step = ScrubStep{Next: max(from, list[0].base)}
 		if step.Next < l.EndOffset() {

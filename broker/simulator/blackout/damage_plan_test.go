@@ -58,7 +58,8 @@ func newDamagePlan(rnd *rand.Rand) plan {
 	}
 	if d.hitsAll { // a further damage could hit the last intact copy
 		count = 1
-		moments = []moment{whileRunning, whileRunning, afterAllStopped, afterAllRebooted}
+		// Not afterAllRebooted: each replica would take its damage for the torn end that a power failure leaves.
+		moments = []moment{whileRunning, whileRunning, afterAllStopped}
 	}
 	if d.dropsTombstones {
 		moments = []moment{whileRunning}
