@@ -80,12 +80,15 @@ func (r *Retention) advanceStart(offset int64) {
 // above the high watermark. The files are renamed now and removed by PurgeDeleted. If the disk
 // is too full for a new segment, the active one stays for now. That is an error only if no other segment can be removed.
 //
+// A segment whose age cannot be proved stays until its repair, unless it exceeds retention.bytes or is below the start offset.
+//
 // A tiered log has the limits local.retention.bytes and local.retention.ms instead. They remove only
 // segments that have a remote copy, and do not move the log start offset.
 //
 // DeleteExpired also rewrites the file of the leader epochs, if the start offset has changed since the last write.
 func (r *Retention) DeleteExpired(now time.Time) (int, error) {
 	r.tier.completeSnapshots() // a tiered log needs all producer snapshots, and tiering may have been switched on since the last call
+	proven, proofErr := r.proveAges(now)
 	r.syncMu.Lock()
 	defer r.syncMu.Unlock()
 	r.mu.Lock()
@@ -93,9 +96,12 @@ func (r *Retention) DeleteExpired(now time.Time) (int, error) {
 	if err := r.status.checkOpen(); err != nil {
 		return 0, err
 	}
-	n, err := r.deleteExpired(now)
+	n, err := r.deleteExpired(now, proven)
 	if err != nil {
 		return n, err
+	}
+	if proofErr != nil { // only a read has failed, so the log goes on
+		return n, r.status.storageError("applying retention", proofErr)
 	}
 	if r.offsets.end.Load() == 0 { // a log that never had a record puts off its metadata files until its first append
 		return n, nil
@@ -107,10 +113,15 @@ func (r *Retention) DeleteExpired(now time.Time) (int, error) {
 	return n, nil
 }
 
-// deleteExpired removes the segments for DeleteExpired. The caller holds syncMu and mu.
-func (r *Retention) deleteExpired(now time.Time) (int, error) {
+// deleteExpired removes the segments for DeleteExpired. proven is the result of proveAges. The caller holds syncMu and mu.
+func (r *Retention) deleteExpired(now time.Time, proven map[*segment]bool) (int, error) {
 	limits := r.limits()
-	n, err := r.expired(limits, now)
+	n, err := r.expired(limits, func(s *segment) (bool, error) {
+		if !proven[s] {
+			return false, nil
+		}
+		return r.looksTooOld(s, limits, now) // an append or a new limit may have changed that since the proof
+	})
 	if err != nil {
 		return 0, r.status.fail("applying retention", err)
 	}

@@ -4,12 +4,23 @@ import (
 	"time"
 )
 
-// This file decides which segments have expired. The callers hold the log's locks, so the segments do not change meanwhile.
+// This file decides which segments have expired. A decision counts only if the caller holds the log's locks; see also proveAges.
 
 // retentionLimits limit the segments on the disk.
 type retentionLimits struct {
 	ms, bytes int64 // negative: no limit
 	tiered    bool  // the log copies its segments to remote storage, so its local.retention.* settings apply
+}
+
+// isExceededAt reports whether a time in ms is older than the time limit.
+func (l retentionLimits) isExceededAt(ms int64, now time.Time) bool {
+	return l.ms >= 0 && now.UnixMilli()-ms > l.ms
+}
+
+// ignoresTimestamp reports whether the file's time counts instead of a timestamp. That is so for records without one. And in a tiered
+// log, a timestamp in the future must not keep a copied segment on the disk.
+func (l retentionLimits) ignoresTimestamp(ms int64, now time.Time) bool {
+	return ms < 0 || l.tiered && ms > now.UnixMilli()
 }
 
 func (r *Retention) limits() retentionLimits {
@@ -25,7 +36,7 @@ func (r *Retention) limits() retentionLimits {
 }
 
 // expired returns how many segments at the beginning of the log are below the start offset or exceed the limits.
-func (r *Retention) expired(limits retentionLimits, now time.Time) (int, error) {
+func (r *Retention) expired(limits retentionLimits, isTooOld ageCheck) (int, error) {
 	list := r.segments.list()
 	bytesAfter := r.segments.size() // in the loop: the size of the segments after s
 	for i, s := range list {
@@ -49,7 +60,7 @@ func (r *Retention) expired(limits retentionLimits, now time.Time) (int, error) 
 		if isBelowStart || exceedsSize {
 			continue
 		}
-		tooOld, err := r.isTooOld(s, limits, now)
+		tooOld, err := isTooOld(s)
 		if err != nil {
 			return 0, err
 		}
@@ -63,8 +74,8 @@ func (r *Retention) expired(limits retentionLimits, now time.Time) (int, error) 
 // diskIsFull reports whether the disk is too full for the appends of producers.
 func (r *Retention) diskIsFull() bool { return r.appender.space.Check(Ordinary, 0) != nil }
 
-// isTooOld reports whether the newest record of a segment is older than the time limit.
-func (r *Retention) isTooOld(s *segment, limits retentionLimits, now time.Time) (bool, error) {
+// looksTooOld reports whether the newest record of a segment is older than the time limit, if its time index is right.
+func (r *Retention) looksTooOld(s *segment, limits retentionLimits, now time.Time) (bool, error) {
 	if limits.ms < 0 {
 		return false, nil
 	}
@@ -73,15 +84,12 @@ func (r *Retention) isTooOld(s *segment, limits retentionLimits, now time.Time) 
 		return false, err
 	}
 	ms := newest.timestamp
-	hasNoTimestamps := ms < 0
-	// In a tiered log, a timestamp in the future must not keep a copied segment on the disk.
-	ignoresTimestamp := limits.tiered && ms > now.UnixMilli()
-	if hasNoTimestamps || ignoresTimestamp { // use the file's time instead
+	if limits.ignoresTimestamp(ms, now) {
 		info, err := r.dir.fs.Stat(s.file.path())
 		if err != nil {
 			return false, err
 		}
 		ms = info.ModTime().UnixMilli()
 	}
-	return now.UnixMilli()-ms > limits.ms, nil
+	return limits.isExceededAt(ms, now), nil
 }
