@@ -173,6 +173,9 @@ func (ld *loader) initPartsAtLogEnd() error {
 		return err
 	}
 	l.Metadata.truncateStart(l.StartOffset())
+	if epochs := l.Metadata.epochs.entries; len(epochs) > 0 {
+		l.Retention.startByEpochs = epochs[0].offset
+	}
 	if err := l.Metadata.extendFirstEpoch(); err != nil {
 		return err
 	}

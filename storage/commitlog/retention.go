@@ -17,13 +17,14 @@ import (
 // In a tiered log, segments are copied to remote storage, and Retention deletes only their local files. The log start offset
 // then stays, and only the local start offset moves.
 type Retention struct {
-	*core     // shared by all parts of the log; has mu, syncMu, cfg, status, dir, offsets and segments
-	metadata  *Metadata
-	producers *Producers
-	appender  *appender
-	tier      *Tier
+	*core    // shared by all parts of the log; has mu, syncMu, cfg, status, dir, offsets and segments
+	metadata *Metadata
+	appender *appender
+	tier     *Tier
 
 	deleted deletedFiles
+	// startByEpochs is where the leader epochs began when the log was loaded. That was the start offset when their file was written.
+	startByEpochs int64
 }
 
 // AdvanceStartOffset moves the log start offset. This happens for DeleteRecords (KIP-107), and when a follower
@@ -44,16 +45,12 @@ func (r *Retention) AdvanceStartOffset(offset int64) error {
 
 // RestoreStartOffset gives a leader the start offset back that a damaged or older checkpoint file has lost. Otherwise it would serve
 // records again that DeleteRecords has removed. Two witnesses must agree that a record was deleted: a follower, whose start offset
-// is followerStart, and this log's leader epochs, which begin at the start offset. It reports whether the start offset has moved.
+// is followerStart, and the file of this log's leader epochs. It reports whether the start offset has moved.
 func (r *Retention) RestoreStartOffset(followerStart int64) (moved bool) {
 	if followerStart <= r.offsets.start.Load() || !r.cfg.Load().Delete { // nearly every fetch
 		return false
 	}
-	epochs := r.metadata.epochs.all()
-	if len(epochs) == 0 {
-		return false
-	}
-	start := min(followerStart, epochs[0].offset, r.offsets.highWatermark.Load())
+	start := min(followerStart, r.startByEpochs, r.offsets.highWatermark.Load())
 	if start <= r.offsets.start.Load() {
 		return false
 	}
@@ -70,7 +67,7 @@ func (r *Retention) advanceStart(offset int64) {
 		return
 	}
 	r.offsets.raiseStart(offset)
-	r.producers.truncateStart(offset)
+	r.tier.producers.truncateStart(offset)
 	r.metadata.truncateStart(offset)
 }
 
