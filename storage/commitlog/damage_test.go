@@ -318,6 +318,24 @@ func TestSingleReplicaHealsWhatItCan(t *testing.T) {
 	}
 }
 
+func TestMissingSegmentIsRepaired(t *testing.T) {
+	for name, stop := range map[string]func(*testReplica) func(){"clean stop": (*testReplica).stop, "kill": (*testReplica).kill} {
+		inBubble(t, name, func(t *testing.T) {
+			h := plainScript(t, 40)
+			r := newTestReplica(t, 700)
+			r.follow(h.batches)
+			start := stop(r)
+			must(t, r.disk.Remove(r.files(logSuffix)[2]))
+			start()
+			if kept, err := r.consume(1000); !errors.Is(err, ErrDamaged) {
+				t.Fatalf("a consumer gets %v and %v, want an error at the missing segment", baseOffsets(kept), err)
+			}
+			must(t, r.Repair(t.Context(), RepairOptions{Replicas: offering(h.content())}))
+			checkHealed(t, r, h)
+		})
+	}
+}
+
 // A record can contain a whole batch. The search for the end of damage must not take it for the next one.
 func TestBatchInsideDamagedRecordIsNotServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
