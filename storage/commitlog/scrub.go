@@ -40,6 +40,7 @@ func (l *Log) scrubSegment(s *segment, from, maxBytes int64) (ScrubStep, error) 
 		return ScrubStep{}, err
 	}
 	defer view.close()
+	defer s.file.dir.cache.closeIfIdle(s.closedIndexFiles())
 	step := ScrubStep{Next: view.limit}
 	err = view.scrub(from, view.limit, func(next, bytes int64) bool {
 		step.Bytes += bytes
