@@ -157,12 +157,15 @@ func (d *directory) logDamage(damage replicastatus.Damage) {
 	if damage.From < damage.To {
 		logger = logger.With("first", damage.From, "last", damage.To-1)
 	}
+	if damage.Detail != "" {
+		logger = logger.With("detail", damage.Detail)
+	}
 	switch damage.State {
 	case replicastatus.DamageFound:
 		logger.Error("a file is damaged")
 	case replicastatus.DamageUnrepairable:
-		logger.Error("a damaged file cannot be repaired", "detail", damage.Detail)
+		logger.Error("a damaged file cannot be repaired")
 	default:
-		logger.Warn("a file was damaged", "state", damage.State, "detail", damage.Detail)
+		logger.Warn("a file was damaged", "state", damage.State)
 	}
 }

@@ -45,7 +45,6 @@ func (s *Scrubber) init(dirs Directories, cfg *Config) {
 			settings:  cfg.Scrub,
 			producers: cfg.Producers,
 			wake:      make(chan struct{}, 1),
-			suspects:  d.damageHistory.list(func(old replicastatus.Damage) bool { return old.Topic != "" && !old.State.Ended() }),
 		})
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
-	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
@@ -53,8 +52,7 @@ type directoryScrubber struct {
 
 	// These belong to the goroutine that calls run.
 	started       time.Time
-	suspects      []replicastatus.Damage // was open before the broker's start, and is checked again first
-	pass, request *scrubWalk             // nil if there is none
+	pass, request *scrubWalk // nil if there is none
 	pacer         pacing.Pacer
 	passCost      int64 // the bytes of all logs, each with at least minScrubCost
 	lastUpkeep    time.Time
@@ -85,21 +83,18 @@ func (s *directoryScrubber) work() (pause time.Duration) {
 	if !isOn(settings) {
 		return untilWoken
 	}
-	if len(s.suspects) > 0 {
-		return s.paced(settings.MaxBytesPerSecond, s.checkSuspect)
-	}
 	if job := s.dir.scrubJobs.runningRequest(); job != nil {
 		if s.request == nil || s.request.job != job {
 			s.request = newScrubWalk(s.dir, job)
 		}
-		return s.advance(&s.request, settings.MaxBytesPerSecond)
+		return s.advance(s.request, settings.MaxBytesPerSecond)
 	}
 	if s.pass == nil {
 		if untilDue := s.openPass(settings.Period); untilDue > 0 {
 			return untilDue
 		}
 	}
-	return s.advance(&s.pass, passRate(s.passCost, settings))
+	return s.advance(s.pass, passRate(s.passCost, settings))
 }
 
 // openPass begins or continues the pass. If it is too early for that, it returns how long to wait.
@@ -127,47 +122,37 @@ func (s *directoryScrubber) upkeep() {
 	}
 }
 
-// advance does a step of a walk, and sets the walk to nil at its end.
-func (s *directoryScrubber) advance(walk **scrubWalk, rate int64) (pause time.Duration) {
-	w := *walk
-	pause = s.paced(rate, w.step)
-	if !w.state.Runs() {
-		*walk = nil
-		s.logEnd(w.state.Scrub)
-		s.dir.scrubFile.saveSoon()
-	} else if time.Since(s.lastUpkeep) >= scrubUpkeepInterval {
-		s.upkeep()
-	}
-	return pause
-}
-
-// paced runs a step, unless the disk hangs, and returns the pause after it.
-func (s *directoryScrubber) paced(rate int64, step func(maxBytes int) (int64, error)) (pause time.Duration) {
+// advance does a step of a walk, unless the disk hangs, and returns the pause after it.
+func (s *directoryScrubber) advance(w *scrubWalk, rate int64) (pause time.Duration) {
 	if s.dir.Hangs() {
 		return scrubRetryDelay
 	}
 	rule := scrubRule(rate, s.producers.Active())
 	begun := time.Now()
-	bytes, err := step(rule.StepBytes)
+	bytes, err := w.step(rule.StepBytes)
 	if err != nil { // the job reports it if it lasts
 		return scrubRetryDelay
 	}
 	s.readBytes.Add(bytes)
 	s.pacer.Add(pacing.Work{Bytes: int(max(bytes, minScrubCost)), Took: time.Since(begun)})
+	if !w.state.Runs() {
+		s.end(w)
+	} else if time.Since(s.lastUpkeep) >= scrubUpkeepInterval {
+		s.upkeep()
+	}
 	pause, _ = s.pacer.Next(rule)
 	return pause
 }
 
-// checkSuspect checks one place that was damaged before the broker's start, so that the log knows of it again.
-func (s *directoryScrubber) checkSuspect(maxBytes int) (int64, error) {
-	suspect := s.suspects[0]
-	s.suspects = s.suspects[1:]
-	pl := s.dir.table.getInDir(s.dir, protocol.TopicPartition{Topic: suspect.Topic, Partition: suspect.Partition})
-	if pl == nil || suspect.From > pl.log.EndOffset() {
-		return 0, nil
+// end logs and saves the result of a walk, and lets go of it.
+func (s *directoryScrubber) end(w *scrubWalk) {
+	if w == s.pass {
+		s.pass = nil
+	} else {
+		s.request = nil
 	}
-	step, err := pl.log.Scrub(max(suspect.From, pl.log.BaseOffset()), maxBytes)
-	return step.Bytes, err
+	s.dir.scrubFile.saveSoon()
+	s.logEnd(w.state.Scrub)
 }
 
 func (s *directoryScrubber) logEnd(scrub replicastatus.Scrub) {
