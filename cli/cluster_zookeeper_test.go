@@ -17,6 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
 )
@@ -27,6 +28,7 @@ type testBroker struct {
 	url     string // of its HTTP port
 	stop    func()
 	running *simulator.Broker
+	disk    vfs.FS
 }
 
 // startAroundEmbedded starts a broker for each rack on a simulated host. Broker 1 runs the ZooKeeper, and the commands ask
@@ -75,7 +77,7 @@ func startAtEmbedded(t *testing.T, host *simnet.Process, zooKeeper string, id in
 	}
 	stop := sync.OnceFunc(func() { _ = b.Stop(context.Background()) }) // a stop without ZooKeeper need not be clean
 	t.Cleanup(stop)
-	return testBroker{address: address, url: "http://" + web, stop: stop, running: &simulator.Broker{Broker: b}}
+	return testBroker{address: address, url: "http://" + web, stop: stop, running: &simulator.Broker{Broker: b}, disk: env.FS}
 }
 
 func TestBrokerThatRunsZooKeeper(t *testing.T) {

@@ -149,6 +149,7 @@ func (l ListedDamage) print(cmd *cobra.Command) error {
 		fmt.Fprintln(cmd.ErrOrStderr(), "No damage is known.")
 	}
 	table := output.NewTable(cmd.OutOrStdout(), "BROKER", "TOPIC", "PARTITION", "OFFSETS", "STATE", "FOUND", "FILE", "REMARKS")
+	table.Whole = table.Header // a shortened path or reason would be useless, so long lines wrap
 	unlisted := l.Open
 	for _, d := range l.Damage {
 		partition, remarks := "", d.Reason
