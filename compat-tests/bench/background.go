@@ -37,6 +37,11 @@ func backgroundScenario(b *bench) error {
 // how much the chore delays any program on the machine.
 func backgroundCell(b *bench, work chore) error {
 	b.inMemory = b.scale.diskless || work.inMemory
+	if work.onlyOurs {
+		all := b.brokers
+		defer func() { b.brokers = all }()
+		b.brokers = []string{ours}
+	}
 	topic := b.topic()
 	f, addr, err := startCrowdFloor(b, foreground.partitions, false)
 	if err != nil {

@@ -27,7 +27,7 @@ var mayBeZero = []string{
 	cpuPerMinute, grown, grownPerConnection, heapPerTimer, heapPerRetry, residentPerTimer, heapPerID, residentPerID, cpuAddedMS, cpuPerBatch,
 	coresBusy, switchesPerRequest, coreShare,
 	idleAmongMany, idleAmongThree, idleGrowth, metadataWith, metadataWithout, metadataGrowth, requestsOfMean, requestsOfMedian,
-	missingLags, brokenConnections, responsesOfClient, cpuBeyondIdle,
+	missingLags, brokenConnections, responsesOfClient, cpuBeyondIdle, cpuWithoutScrubber,
 }
 
 // TestAllScenarios runs every scenario at the smallest scale, without Kafka. The scenario outages has its own test.

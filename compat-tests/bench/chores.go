@@ -30,6 +30,7 @@ type chore struct {
 	kind     Kind
 	inMemory bool // for the reason at moveLatencyScenario
 	rounds   int  // at least
+	onlyOurs bool // the other brokers have no such work
 	// start starts the brokers of a subject. It creates the topic of the foreground, which the first broker leads.
 	start func(b *bench, subject, topic string) (nextEpisode, error)
 }
@@ -49,6 +50,7 @@ func chores() []chore {
 	return []chore{
 		{name: coldBacklog, start: startColdReads}, {name: compacting, start: startCompactions},
 		{name: catchingUp, kind: rareEvent, inMemory: true, start: startCatchUps},
+		{name: scrubbing, onlyOurs: true, start: startScrubs},
 	}
 }
 

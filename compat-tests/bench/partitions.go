@@ -73,7 +73,10 @@ func partitionsScenario(b *bench) error {
 	}
 	// Kafka's memory would only show the heap that we gave it.
 	builds := slices.DeleteFunc(b.turns(memoryNow), func(t turn) bool { return t.subject == kafka })
-	return b.measure("memory at the end", newProcess, 1, builds)
+	if err := b.measure("memory at the end", newProcess, 1, builds); err != nil {
+		return err
+	}
+	return idleScrubberCell(b, many) // comes last, because it fills the partitions
 }
 
 // idleFetchCells measures idle fetches of a few partitions and of all partitions.

@@ -203,7 +203,7 @@ func scenarios() []scenario {
 			quick: 2 * time.Minute, full: 9 * time.Minute, run: syncedScenario,
 		},
 		{
-			name: "background", about: "p99 of a produce while a backlog is read from the disk, a topic is compacted, or a broker catches up",
+			name: "background", about: "p99 of a produce while a backlog is read from the disk, a topic is compacted, a broker catches up, or the scrubber runs",
 			quick: 3 * time.Minute, full: 22 * time.Minute, run: backgroundScenario,
 		},
 		{
