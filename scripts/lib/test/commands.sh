@@ -171,7 +171,7 @@ run() {
     ;;
   mixed)
     part "beside Kafka" compat \
-      -run 'TestMixed$/Kafka|TestMixedLastReplica/Kafka|TestMixedGaps/Kafka|TestMixedEligibleReplicas|TestMixedLargeCluster|TestReplacement|TestPowerLossUnderKafka' ./cluster
+      -run 'TestMixed$/Kafka|TestMixedLastReplica/Kafka|TestMixedGaps/Kafka|TestMixedDamage/Kafka|TestMixedEligibleReplicas|TestMixedLargeCluster|TestReplacement|TestPowerLossUnderKafka' ./cluster
     ;;
   tiered) part "tiered storage" compat -parallel 3 -run TestTiered -skip TestTieredReplacement ./cluster ;;
   mirror)
