@@ -17,8 +17,9 @@ type copier struct {
 	watchers  *watchers  // the requests that wait for a change of the partition
 	committer *Committer
 
-	lag     atomic.Int64 // how many committed records this log lacked after the leader's last response
-	failing atomic.Bool  // the last response could not be written to the log
+	lag       atomic.Int64 // how many committed records this log lacked after the leader's last response
+	hasCopied atomic.Bool  // a leader has accepted a fetch since the start
+	failing   atomic.Bool  // the last response could not be written to the log
 }
 
 // errNotFollowing means that the partition has another role by now.
@@ -67,6 +68,9 @@ func (c *copier) applyFetched(r *role, offset int64, d fetchedData) error {
 	err := c.inRole(r, func(log *commitlog.Log) (err error) {
 		if log.EndOffset() != offset {
 			return errNotFollowing // the log was truncated since; the next fetch has the new offset
+		}
+		if !c.hasCopied.Load() { // the load avoids a write in the common case
+			c.hasCopied.Store(true)
 		}
 		moved, err = c.writeFetched(r, offset, d)
 		return err

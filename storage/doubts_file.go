@@ -108,7 +108,7 @@ func (f *doubtsFile) read(dir *directory, fileID func(string) (string, error), d
 	f.contentIsKnown = sameLock && len(logs) == 0 && saved.Format == storedFormat && saved.Directories == directories &&
 		len(saved.Offline) == 0
 	sameBoot := sameLock && f.ownLockID != "" // two unknown ids prove nothing
-	if !hasTrailer(data) { // the next write adds the checksum
+	if !hasTrailer(data) {                    // the next write adds the checksum
 		f.contentIsKnown = false
 	}
 	otherBoot := !sameLock && f.ownLockID != "" && saved.Lock != ""

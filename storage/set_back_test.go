@@ -154,7 +154,7 @@ func TestDirectoryThatKafkaMayHaveLeftOutIsNotSetBack(t *testing.T) {
 func TestNoteSetBackIsDurable(t *testing.T) {
 	mem := stoppedInEpoch10(t, "/a")
 	s := loadedAfterRegistration(t, mem, 10, 20, "/a")
-	s.NoteSetBack(tp("t", 0), 3, 9)
+	s.NoteSetBack(tp("t", 0), 3, 9, false)
 	must(t, s.Doubts.SaveRaised())
 	s = loadedAfterRegistration(t, killed(t, s, mem), 20, 30, "/a")
 	wantDoubt(t, s, "after kill -9", replicastatus.Outdated)

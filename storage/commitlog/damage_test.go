@@ -336,6 +336,54 @@ func TestMissingSegmentIsRepaired(t *testing.T) {
 	}
 }
 
+// A zeroed sector can end inside a base offset. That batch has the right checksum, and must not move to another offset.
+func TestZeroedBaseOffsetIsNotServed(t *testing.T) {
+	for _, isCompacted := range []bool{false, true} {
+		inBubble(t, fmt.Sprint("compacted=", isCompacted), func(t *testing.T) {
+			h := &script{t: t, epoch: 1}
+			h.plain(1)
+			h.plain(256)
+			builder := record.NewBuilder()
+			for size := 0; (len(h.content())+builder.Size())%sectorSize != sectorSize-inBaseOffset; size++ {
+				builder.Reset()
+				builder.Append(h.now(), nil, make([]byte, size))
+			}
+			padding, err := builder.Build()
+			must(t, err)
+			h.add(padding)
+			end := len(h.content()) + inBaseOffset // all but the last byte of offset 258
+			h.plain(1)
+			h.plain(1)
+			r := newTestReplica(t, 50_000)
+			r.options.Config.Compact = isCompacted
+			r.follow(h.batches)
+			r.change(r.files(logSuffix)[0], func(data []byte) []byte {
+				clear(data[len(h.batches[0]):end])
+				return data
+			})
+			if r.scrubAll(); len(r.Damage()) != 1 || r.Damage()[0].From != 1 || r.Damage()[0].To != 259 {
+				t.Errorf("the damage is %+v, want the offsets 1 to 258", r.Damage())
+			}
+		})
+	}
+}
+
+// A replica outside of the ISR confirms a batch against an older list of epochs.
+func TestBatchKeepsAnEpochThatAnotherReplicaConfirms(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := plainScript(t, 3)
+		h.epoch++
+		h.plain(1)
+		r := newTestReplica(t, 5000)
+		r.follow(h.batches)
+		start := r.stop()
+		r.change(r.files(epochsFile)[0], func([]byte) []byte { return []byte("0\n1\n1 0\n") })
+		start()
+		must(t, r.Repair(t.Context(), RepairOptions{Replicas: offering(h.content())}))
+		checkHealed(t, r, h)
+	})
+}
+
 // A record can contain a whole batch. The search for the end of damage must not take it for the next one.
 func TestBatchInsideDamagedRecordIsNotServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -27,6 +27,8 @@ type segmentCopy struct {
 	next            int64  // the first offset that is still to be copied
 	out             []byte // batches that wait for their write
 	damaged         []piece
+	// contradicted is the last batch of the segment that has contradicted another file, or the zero value.
+	contradicted header
 }
 
 func (r *repair) newCopy(s *segment, to *Replacement) (*segmentCopy, error) {
@@ -118,6 +120,9 @@ var errKeepContradicted = errors.New("the batches stay")
 
 // replaceDamage copies the offsets of a damaged piece from other replicas.
 func (c *segmentCopy) replaceDamage(p piece, end int64) error {
+	if p.batch != nil {
+		c.contradicted = p.header
+	}
 	p.batch = nil
 	c.damaged = append(c.damaged, p)
 	d := p.damage

@@ -98,7 +98,8 @@ func (c *segmentCopy) usable(offer Offer, offset, end int64, trustsInSync bool) 
 			break // the next request decides about the hole
 		}
 		_, agrees := c.listedEpoch(h)
-		hasRightEpoch := agrees || trustsInSync && offer.InSync && h.epoch >= previous.epoch
+		confirmsOwn := c.contradicted.size > 0 && h.epoch == c.contradicted.epoch // two batches outweigh the list
+		hasRightEpoch := agrees || confirmsOwn || trustsInSync && offer.InSync && h.epoch >= previous.epoch
 		if h.base >= end || h.last >= c.limit || !fits(c.segment.base, h.last) || !hasRightEpoch {
 			break
 		}

@@ -173,10 +173,20 @@ func (v *verifier) followedIntactAt(position int64) (h header, found bool, err e
 	return v.intactAt(position)
 }
 
-// intactAt returns the batch at a position, if it has later offsets and the right checksum.
+// sectorSize is the least that a disk loses at once, apart from single bits.
+const sectorSize = 512
+
+// intactAt returns the batch at a position, if it has later offsets than the damage and the right checksum.
 func (v *verifier) intactAt(position int64) (h header, found bool, err error) {
 	h, ok, err := v.headerAt(position)
-	if !ok || !v.isAhead(h.base) || !v.isAhead(h.last) {
+	if !ok || h.base == v.offset || !v.isAhead(h.base) || !v.isAhead(h.last) {
+		return header{}, false, err
+	}
+	// The damage may reach into the base offset, which only the next batch confirms. Compaction explains a hole there. But a sector
+	// that ends inside the field is the likelier cause.
+	after, hasAfter, err := v.headerAt(position + h.size)
+	isSuspect := !v.mayHaveHoles(v.segment) || position%sectorSize > sectorSize-posSize
+	if err != nil || hasAfter && after.followsHole(h.nextOffset()) && isSuspect {
 		return header{}, false, err
 	}
 	err = checkCRCInFile(v.file, position, h.size)

@@ -31,6 +31,9 @@ func (s *damageSite) readEndState(auditor *client) (*endState, error) {
 				}
 			}
 		}
+		if slices.ContainsFunc(s.warningsOf(n), func(line string) bool { return strings.Contains(line, "this leader lacks committed records") }) {
+			end.ledWhileSetBack = true
+		}
 		if !slices.Contains(s.damaged, n) {
 			alarms := slices.DeleteFunc(s.warningsOf(n), func(line string) bool { return !damagetest.IsAlarm(line) })
 			end.falseAlarms = append(end.falseAlarms, alarms...)

@@ -35,6 +35,8 @@ type endState struct {
 	lookups     []lookup
 	seeks       []seek
 	falseAlarms []string // what brokers with intact disks have logged about damage
+	// ledWhileSetBack means that a leader was set back, and has led until a follower objected.
+	ledWhileSetBack bool
 }
 
 // lookup is the result of a search for a timestamp.

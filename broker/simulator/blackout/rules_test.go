@@ -211,6 +211,7 @@ func (c *checker) checkDuplicates() {
 		switch {
 		case !isSecond:
 			first[r] = e.place
+		case e.Topic == targetTopic && c.end.ledWhileSetBack: // a limit in docs/reference/relay.md
 		case e.Topic == targetTopic:
 			c.fail(relayCopies, "%s is in %v and %v", e.value, before, e.place)
 		default:
