@@ -168,6 +168,7 @@ func (r *runner) load(ctx context.Context) (err error) {
 		Reserve:    r.reservation.reserve,
 		Partitions: r.w.relay.partitions,
 		Leadership: r.w.relay.leadershipOf,
+		Skipped:    r.w.skipped,
 		KeepMS:     r.keepMS,
 		Pressure:   r.w.relay.pressure, // reports which memory limits of the broker are exceeded
 	}, nowMS())

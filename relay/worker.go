@@ -2,8 +2,10 @@ package relay
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
+	"github.com/gracchus-mq/gracchus/relay/internal/machine"
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
@@ -35,6 +38,7 @@ type worker struct {
 	requests chan chan<- relaystatus.Partition
 	gauge    gauge                          // publishes the counts of the current run, such as its memory, to other goroutines
 	settings atomic.Pointer[parsedSettings] // the cache of settingsOf
+	skipped  []machine.SkippedError         // the skipped offsets that runs have needed; only the worker's goroutine uses it
 }
 
 // parsedSettings are the relay settings of one configuration of the topic.
@@ -105,6 +109,10 @@ func (w *worker) serve() {
 		_, leadershipErr := w.leadership.Log() // fails after the end of the leadership
 		if leadershipErr != nil || w.ctx.Err() != nil {
 			return
+		}
+		if skipped, is := errors.AsType[machine.SkippedError](err); is && !slices.Contains(w.skipped, skipped) {
+			w.skipped = append(w.skipped, skipped)
+			continue
 		}
 		if time.Since(began) > restartBackoff.Max { // the run has worked for a while, so the back-off starts again
 			pause = restartBackoff.First

@@ -20,6 +20,8 @@ type Config struct {
 	// Leadership returns the present leadership of a target. ok is false if this broker does not know the partition. The caller
 	// must call TargetsChanged if a result may have changed.
 	Leadership func(target protocol.TopicPartition) (l Leadership, ok bool)
+	// Skipped has the errors of this kind with which earlier machines have failed.
+	Skipped []SkippedError
 	// KeepMS returns how long an original stays in the log after its copy is written, in case the target loses that.
 	KeepMS func() int64
 	// Pressure reports which memory limits of the broker are exceeded. The broker measures a partition only between Steps. So the

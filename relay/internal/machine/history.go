@@ -47,6 +47,9 @@ func (h *history) receipt(chain *state.Chain, link state.Link) (copies []state.W
 	if err != nil {
 		return nil, previous, err
 	}
+	if err := checkNotSkipped(b); err != nil {
+		return nil, previous, err
+	}
 	c, _, err := parseControl(b)
 	if err != nil {
 		return nil, previous, err

@@ -30,6 +30,8 @@ type loaded struct {
 	segments             []Segment // all but the active one
 	gaps                 []span    // the gaps in the replayed part of the log
 	lastStep, lastStepMS int64     // the offset after the last batch of the state that was replayed, and its time
+	stateEnd             int64     // the replay ignores the batches from this offset on
+	mayLackSteps         bool      // an operator has skipped batches that the replay might have needed
 
 	// These say what is missing because somebody has deleted the beginning of the log.
 	checkpointDeleted bool // the state is gone, and begins empty
@@ -38,20 +40,37 @@ type loaded struct {
 
 // load replays the last complete checkpoint of the state, and the changes after it. It reads beyond
 // the high watermark to the end of the log, because a new leader's whole log will be committed.
-func load(ctx context.Context, log Log, nowMS int64) (*loaded, error) {
+func load(ctx context.Context, log Log, skipped skippedRanges, nowMS int64) (*loaded, error) {
 	offsets, err := log.Offsets()
 	if err != nil {
 		return nil, err
 	}
+	for stateEnd := offsets.End; ; {
+		l, err := loadUpTo(ctx, log, offsets, stateEnd)
+		if first, isSkipped := errors.AsType[SkippedError](err); isSkipped { // it may be a part of the checkpoint, so search again
+			stateEnd = first.From
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		return l, l.finish(ctx, log, offsets.Start, skipped, nowMS)
+	}
+}
+
+// loadUpTo replays the state as it was at the offset stateEnd. It fails with a SkippedError if it needs skipped offsets.
+func loadUpTo(ctx context.Context, log Log, offsets Offsets, stateEnd int64) (*loaded, error) {
 	scan := scanner{log: log}
-	checkpoint, found, err := scan.lastCheckpoint(ctx, offsets)
+	checkpoint, found, err := scan.lastCheckpoint(ctx, Offsets{Start: offsets.Start, End: stateEnd})
 	if err != nil {
 		return nil, err
 	}
-	l := &loaded{state: state.New(offsets.Start), checkpoint: offsets.Start, end: offsets.End}
+	l := &loaded{state: state.New(offsets.Start), checkpoint: offsets.Start, end: offsets.End, stateEnd: stateEnd}
+	l.mayLackSteps = stateEnd < offsets.End || !found && scan.hasSkipped
 	switch {
-	case !found: // the log has no state yet
+	case !found: // the log has no state yet, or all of it is lost
 		l.gaps = scan.gaps
+		l.checkpointDeleted = l.mayLackSteps && offsets.Start > 0
 	case checkpoint < offsets.Start:
 		l.checkpointDeleted = true
 		l.checkpoint = checkpoint
@@ -63,28 +82,43 @@ func load(ctx context.Context, log Log, nowMS int64) (*loaded, error) {
 		}
 		l.gaps = scan.gaps
 	}
+	return l, nil
+}
+
+// finish completes the state after the replay. start is the log start offset.
+func (l *loaded) finish(ctx context.Context, log Log, start int64, skipped skippedRanges, nowMS int64) error {
 	slices.SortFunc(l.gaps, func(a, b span) int { return cmp.Compare(a.base, b.base) })
 	l.segments = log.Sealed()
 	l.startZones(nowMS)
 	// Build the indexes that the replay has left out. The Window has the ids for deduplication.
 	l.state.Index()
 	if err := l.state.Window.Index(); err != nil {
-		return nil, err
+		return err
 	}
-	if !l.checkpointDeleted && offsets.Start > 0 { // the state is intact, but some payloads may be gone with the beginning of the log
-		l.dropDeleted(offsets.Start)
+	if mayLackPayloads := start > 0 || len(skipped) > 0; mayLackPayloads && !l.checkpointDeleted {
+		l.dropDeleted(func(location int64) bool { return location < start || skipped.has(location) })
 	}
-	err = l.doubtLostSteps(ctx, &scan)
-	return l, err
+	return l.doubtLostSteps(ctx, &scanner{log: log})
 }
 
-// doubtLostSteps begins a doubt if a gap follows the last step, and the lost steps can have sent copies of the remaining records.
+// endOfLostSteps returns the offset up to which steps may be lost. It is at most l.lastStep if none is.
+func (l *loaded) endOfLostSteps() int64 {
+	switch {
+	case l.mayLackSteps:
+		return l.end
+	case len(l.gaps) > 0:
+		return l.gaps[len(l.gaps)-1].end
+	}
+	return 0
+}
+
+// doubtLostSteps begins a doubt if steps after the last one are lost, and these can have sent copies of the remaining records.
 func (l *loaded) doubtLostSteps(ctx context.Context, scan *scanner) error {
-	if len(l.gaps) == 0 || l.gaps[len(l.gaps)-1].end <= l.lastStep {
+	if l.endOfLostSteps() <= l.lastStep {
 		return nil
 	}
 	s := l.state
-	doubt := state.Doubt{GapEnd: l.gaps[len(l.gaps)-1].end, SinceMS: s.Receipts.Doubt.SinceMS}
+	doubt := state.Doubt{GapEnd: l.endOfLostSteps(), SinceMS: s.Receipts.Doubt.SinceMS}
 	if s.Receipts.Doubt.Exists() { // the search after an earlier gap was not complete
 		s.Receipts.SetDoubt(doubt)
 		return nil
@@ -136,6 +170,12 @@ func (l *loaded) replay(ctx context.Context, scan *scanner) error {
 	isInChosenCheckpoint := false
 	return scan.each(ctx, l.checkpoint, l.end, func(b record.Batch) error {
 		l.bytesSinceCheckpoint += int64(len(b))
+		if b.BaseOffset() >= l.stateEnd { // the scan goes on to find the gaps
+			return nil
+		}
+		if err := checkNotSkipped(b); err != nil {
+			return err
+		}
 		c, ok, err := parseControl(b)
 		if err != nil {
 			return err
@@ -161,17 +201,17 @@ func (l *loaded) replay(ctx context.Context, scan *scanner) error {
 	})
 }
 
-// dropDeleted removes the records and copies whose payloads lie below the log start offset. That
-// happens only after DeleteRecords at a broker that does not know relay topics.
-func (l *loaded) dropDeleted(start int64) {
+// dropDeleted removes the records and copies whose payloads are gone. That happens only after a skip of damage, or after
+// DeleteRecords at a broker that does not know relay topics.
+func (l *loaded) dropDeleted(isGone func(location int64) bool) {
 	s := l.state
 	for slot, r := range s.Records.From(0) {
-		if r.Location < start {
+		if isGone(r.Location) {
 			s.Records.Remove(slot)
 			l.lostCount++
 		}
 	}
-	deleted := func(c state.Copy) bool { return c.Location < start }
+	deleted := func(c state.Copy) bool { return isGone(c.Location) }
 	for _, q := range slices.Collect(s.Queues.All()) {
 		if !slices.ContainsFunc(q.Copies, deleted) {
 			continue

@@ -15,6 +15,8 @@ type scanner struct {
 	log  Log
 	buf  []byte
 	gaps []span // those that each has come across
+	// hasSkipped means that each has come across skipped offsets.
+	hasSkipped bool
 }
 
 // loadChunkBytes is about how much of the log is read at a time.
@@ -37,6 +39,7 @@ func (s *scanner) each(ctx context.Context, from, end int64, use func(record.Bat
 			if isGap(b) {
 				s.gaps = append(s.gaps, span{base: b.BaseOffset(), end: from, bytes: len(b)})
 			}
+			s.hasSkipped = s.hasSkipped || checkNotSkipped(b) != nil
 			return use(b)
 		})
 		if err != nil {

@@ -26,7 +26,7 @@ type Machine struct {
 	cleaner    *cleaner    // frees old segments
 
 	// Lost is the number of pending records and copies that Load dropped, because somebody else has
-	// deleted their payloads. It is −1 if the checkpoint was deleted, too.
+	// deleted or skipped their payloads. It is −1 if the checkpoint was deleted, too.
 	Lost int
 }
 
@@ -39,7 +39,7 @@ func Load(ctx context.Context, cfg Config, nowMS int64) (*Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, err := load(ctx, cfg.Log, nowMS)
+	l, err := load(ctx, cfg.Log, cfg.Skipped, nowMS)
 	if err != nil {
 		return nil, err
 	}
@@ -117,8 +117,9 @@ func Load(ctx context.Context, cfg Config, nowMS int64) (*Machine, error) {
 		cleaner: m.cleaner,
 		timers:  m.timers,
 		history: &history{scan: scanner{log: cfg.Log}},
+		skipped: cfg.Skipped,
 	}
-	if m.Lost != 0 { // store the state without what was lost
+	if m.Lost != 0 || l.mayLackSteps { // store the state without what was lost
 		err = m.journal.writeCheckpoint(nowMS)
 	}
 	return m, err

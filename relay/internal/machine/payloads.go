@@ -87,6 +87,9 @@ func (p *payloads) loadIntoCache(offset int64) (*indexedBatch, error) {
 		if wanted != nil {
 			return p.addReadAhead(b)
 		}
+		if err := checkNotSkipped(b); err != nil {
+			return err
+		}
 		var addErr error
 		wanted, addErr = p.addMissed(b, len(wholeRead))
 		return addErr

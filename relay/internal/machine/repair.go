@@ -18,6 +18,7 @@ type repairer struct {
 	cleaner *cleaner
 	timers  *timers
 	history *history
+	skipped skippedRanges
 }
 
 // repair is the plan for one target.
@@ -137,7 +138,7 @@ func (r *repairer) planReceipts(p *repair, chain *state.Chain, f *Finding) error
 	var suspects []state.Written // newest first
 	p.newest = chain.Newest
 	for p.newest.End > f.EpochEnd {
-		if p.newest.Step < start {
+		if p.newest.Step < start || r.skipped.has(p.newest.Step) {
 			p.noteLoss(f, p.newest.End)
 			p.newest = state.Link{}
 			break
@@ -155,7 +156,7 @@ func (r *repairer) planReceipts(p *repair, chain *state.Chain, f *Finding) error
 		switch {
 		case w.Offset < f.EpochEnd:
 			p.present = append(p.present, w)
-		case w.Location < start:
+		case w.Location < start, r.skipped.has(w.Location):
 			p.noteLoss(f, w.Offset+1)
 		default:
 			isPresent, err := r.lookUp(p, f, w)
