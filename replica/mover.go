@@ -11,11 +11,15 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
 // moveRetryDelay is how long the mover waits if a copy cannot replace its log yet.
 const moveRetryDelay = 100 * time.Millisecond
+
+// moveRepairDelay is how long it waits after a move has met damage.
+const moveRepairDelay = time.Second
 
 // mover copies partitions to other log directories. There is one goroutine for each target directory
 // with moves. It finishes one partition before it begins the next, so that space on the old disk is freed early.
@@ -90,6 +94,8 @@ func (m *mover) dequeue(dir string, move *storage.Move, again bool) (others bool
 //  1. m.copy copies the log while appends go on.
 //  2. m.switchToCopy blocks appends, copies the rest and switches logs. If too much is left for that, it returns errCannotSwitchYet,
 //     and the move goes to the end of the queue.
+//
+// So does a move that meets damage, until the log is repaired.
 func (m *mover) run(ctx context.Context, dir string) {
 	for ctx.Err() == nil {
 		move := m.firstQueued(dir)
@@ -101,16 +107,19 @@ func (m *mover) run(ctx context.Context, dir string) {
 		if err == nil {
 			err = m.switchToCopy(move)
 		}
-		again := errors.Is(err, errCannotSwitchYet)
+		awaitsRepair := errors.Is(err, commitlog.ErrDamaged) && move.Active()
+		again := awaitsRepair || errors.Is(err, errCannotSwitchYet)
 		if ctx.Err() != nil {
 			return
 		}
 		others := m.dequeue(dir, move, again)
-		if again && !others { // the same move would be tried again at once
-			async.Sleep(ctx, moveRetryDelay)
-		}
-		if !again {
+		switch {
+		case !again:
 			m.ended(move, err, time.Since(begun))
+		case awaitsRepair: // the other moves may wait for repairs too
+			async.Sleep(ctx, moveRepairDelay)
+		case !others: // the same move would be tried again at once
+			async.Sleep(ctx, moveRetryDelay)
 		}
 	}
 }
