@@ -25,6 +25,11 @@ var (
 	errCannotScrub = errors.New("brokers of Kafka and of earlier Gracchus releases neither scrub nor report damage")
 )
 
+// refusalError is a broker's reason for not carrying out a query.
+type refusalError string
+
+func (e refusalError) Error() string { return string(e) }
+
 // AskDamage sends a query to one broker. It returns kerr.ClusterAuthorizationFailed if the user may not give the command, and
 // ErrNoReports if the broker is of Kafka or of an earlier release.
 func AskDamage(ctx context.Context, client *kgo.Client, broker int32, q report.DamageQuery) (report.DamageList, error) {
@@ -37,7 +42,7 @@ func AskDamage(ctx context.Context, client *kgo.Client, broker int32, q report.D
 	case got.Report.Denied:
 		return report.DamageList{}, kerr.ClusterAuthorizationFailed
 	case got.Report.Error != "":
-		return report.DamageList{}, errors.New(got.Report.Error)
+		return report.DamageList{}, refusalError(got.Report.Error)
 	}
 	return got.Report, nil
 }

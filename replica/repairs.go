@@ -3,20 +3,16 @@ package replica
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
@@ -83,7 +79,7 @@ func (r *repairs) round(ctx context.Context) (next time.Time, isPending bool) {
 
 // try repairs a log, and returns nil if that has succeeded. last is its previous failure, or nil.
 func (r *repairs) try(ctx context.Context, tp protocol.TopicPartition, last *failedRepair) *failedRepair {
-	err := r.repair(ctx, tp, nil)
+	err := r.repair(ctx, tp, commitlog.RepairOptions{})
 	if err == nil {
 		delete(r.failed, tp)
 		return nil
@@ -101,8 +97,8 @@ func (r *repairs) try(ctx context.Context, tp protocol.TopicPartition, last *fai
 	return last
 }
 
-// repair tries to end the damage of a log. giveUp is commitlog.RepairOptions.GiveUp.
-func (r *repairs) repair(ctx context.Context, tp protocol.TopicPartition, giveUp func(from, to int64) error) error {
+// repair tries to end the damage of a log. It adds the replicas and the pace to the options.
+func (r *repairs) repair(ctx context.Context, tp protocol.TopicPartition, options commitlog.RepairOptions) error {
 	p := r.table.get(tp)
 	if p == nil { // the controller has not named the other replicas yet
 		return notLeaderError(tp)
@@ -117,46 +113,12 @@ func (r *repairs) repair(ctx context.Context, tp protocol.TopicPartition, giveUp
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var pacer pacing.Pacer
-	err := current.log.Repair(ctx, commitlog.RepairOptions{
-		Replicas: donors{partition: p, peers: r.peers}.offers(ctx),
-		GiveUp:   giveUp,
-		Pace:     func(bytes int) { pacer.GiveWay(ctx, r.shared.producers, &pacing.Transfer, pacing.Work{Bytes: bytes}) },
-	})
+	options.Replicas = donors{partition: p, peers: r.peers}.offers(ctx)
+	options.Pace = func(bytes int) { pacer.GiveWay(ctx, r.shared.producers, &pacing.Transfer, pacing.Work{Bytes: bytes}) }
+	err := current.log.Repair(ctx, options)
 	p.watchers.notify(allChanges, nil) // the last stable offset may have moved
 	if err == nil && current.log.Damaged() {
 		async.Signal(r.wakeup) // the repair has found more
 	}
 	return err
-}
-
-// SkipDamage repairs the log of a partition that this broker leads, and gives up the offsets that no replica has intact. Each loss is
-// reported before its offsets leave the log. The other replicas then repair their logs from this one. The result has the losses, also
-// after an error. All replicas must answer, because any of them may have the records.
-func (r *Replicas) SkipDamage(ctx context.Context, tp protocol.TopicPartition) (losses []replicastatus.Loss, err error) {
-	p, err := r.Partition(tp)
-	if err != nil {
-		return nil, err
-	}
-	if err := p.roleState.Load().checkLeader(tp, NoEpoch); err != nil {
-		return nil, err
-	}
-	err = r.repairs.repair(ctx, tp, func(from, to int64) error {
-		current := p.roleState.Load()
-		if err := current.checkLeader(tp, NoEpoch); err != nil {
-			return err
-		}
-		loss := replicastatus.Loss{
-			Topic: tp.Topic, TopicID: p.TopicID().String(), Partition: tp.Partition, From: from, To: to, Committed: to,
-			Cause: replicastatus.DamagedLog, Time: time.Now().UTC(), Leader: r.shared.broker, LeaderEpoch: current.leaderEpoch,
-		}
-		if err := r.shared.recordLosses(ctx, []replicastatus.Loss{loss}); err != nil {
-			return fmt.Errorf("report the loss: %w", err)
-		}
-		losses = append(losses, loss)
-		return nil
-	})
-	if errors.Is(err, commitlog.ErrReplicaAbsent) {
-		err = fmt.Errorf("%w: %w", err, kerr.ReplicaNotAvailable)
-	}
-	return losses, err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage"
 )
 
@@ -18,6 +19,7 @@ import (
 // checks. Its parts, such as Roles, do the rest. They get their dependencies in New, and have no pointer back to the Replicas.
 type Replicas struct {
 	Roles     Roles        // makes this broker leader or follower of partitions, stops them and deletes them
+	Skips     Skips        // gives up damaged records for an operator
 	mover     *mover       // moves partitions to other log directories
 	fetchers  *fetcherPool // copy partitions from their leaders; nil without peers
 	elections *elections   // decide whether a replica that may have lost records may lead; nil without peers
@@ -123,6 +125,7 @@ func (r *Replicas) addRepairParts(cfg Config) {
 		shared: r.shared, damage: &r.store.Damage, table: r.table, peers: cfg.Peers, logger: cfg.Logger,
 		wakeup: make(chan struct{}, 1), failed: map[protocol.TopicPartition]*failedRepair{},
 	}
+	r.Skips = Skips{repairs: r.repairs, tasks: &r.tasks, latest: map[protocol.TopicPartition]replicastatus.Skip{}}
 	r.stepDowns = &stepDowns{
 		roles: &r.Roles, repairs: r.repairs, wakeup: make(chan struct{}, 1), handled: map[protocol.TopicPartition]time.Time{},
 	}

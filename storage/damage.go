@@ -164,7 +164,7 @@ func (d *directory) logDamage(damage replicastatus.Damage) {
 	case replicastatus.DamageFound:
 		logger.Error("a file is damaged")
 	case replicastatus.DamageUnrepairable:
-		logger.Error("a damaged file cannot be repaired")
+		logger.Error("a damaged file cannot be repaired", "to_give_up", replicastatus.SkipCommand(damage.Topic, damage.Partition))
 	default:
 		logger.Warn("a file was damaged", "state", damage.State)
 	}

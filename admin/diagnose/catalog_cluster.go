@@ -111,7 +111,8 @@ var (
 	CheckDamagedFiles = brokerChecks.add("damaged-files", onlyFailure,
 		"A broker has found [damage](damage.md) in its files, also in those of internal topics, and has not repaired it yet. "+
 			"Or no replica has the records intact.",
-		"Make sure that all replicas run. `gracchus cluster damage` lists the files and offsets, and says what each repair waits for.")
+		"Make sure that all replicas run. `gracchus cluster damage` lists the files and offsets, and says what each repair waits for. "+
+			"[If no replica is intact](damage.md#if-no-replica-is-intact), `gracchus cluster skip-damage` gives the records up.")
 	CheckEndedDamage = brokerChecks.add("ended-damage", onlyWarning,
 		"A broker has found damage in the last 3 days, which has since been repaired, skipped or removed.",
 		"Look for errors of the disk in the kernel's log and with `smartctl`.")

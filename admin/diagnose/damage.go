@@ -33,7 +33,8 @@ func damagedFiles(broker int32, all []replicastatus.Damage, now time.Time) []Pro
 		case replicastatus.DamageUnrepairable:
 			return Problem{Level: Failure, Check: CheckDamagedFiles,
 				What: fmt.Sprintf("Broker %d has %s that no replica has intact. Consumers stop there.", broker, parts),
-				Do:   "See them with `gracchus cluster damage`. Restore the records from a copy of the disk, or give them up."}
+				Do: "See them with `gracchus cluster damage`. Restore the records from a copy of the disk, " +
+					"or give them up with `gracchus cluster skip-damage TOPIC --partition NUMBER`."}
 		}
 		return Problem{Level: Warning, Check: CheckEndedDamage,
 			What: fmt.Sprintf("Broker %d had %s in the last 3 days. %s", broker, parts, endingOf(state)),

@@ -103,6 +103,7 @@ var lossCauseTexts = map[replicastatus.Cause]string{
 	replicastatus.UncleanElection: " in an unclean election",
 	replicastatus.MissingLog:      " with a log that was missing",
 	replicastatus.ShortLog:        " with a log that had lost its end",
+	replicastatus.DamagedLog:      " to damage that an operator has skipped",
 }
 
 func (c reportCause) describe(sum *lossSum, id string) Problem {

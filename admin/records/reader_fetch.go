@@ -14,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
 // boundedChunk is a chunk of which only the offsets in [next, end) are to be delivered.
@@ -154,6 +155,10 @@ func (r *Reader) forwardBatches(ctx context.Context, s *Span, p *kmsg.FetchRespo
 	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 		if errors.Is(err, kerr.OffsetOutOfRange) {
 			return r.skipDeleted(ctx, s)
+		}
+		if errors.Is(err, kerr.CorruptMessage) {
+			return &dataError{fmt.Errorf("partition %d of topic %s is damaged at offset %d (%s): if no replica is intact, see `%s`",
+				s.Partition, s.Topic, s.Next, kerr.CorruptMessage.Message, replicastatus.SkipCommand(s.Topic, s.Partition))}
 		}
 		return fmt.Errorf("partition %d of topic %s: %w", s.Partition, s.Topic, err)
 	}

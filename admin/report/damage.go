@@ -18,6 +18,8 @@ type DamageQuery struct {
 	Topic string `json:"topic,omitempty"` // "" selects all, and the files that belong to no topic
 	// Scrub makes the query a command: the broker begins to check its replicas of Topic.
 	Scrub bool `json:"scrub,omitempty"`
+	// Skip makes the query a command: the leader begins to give up damaged records of Topic.
+	Skip *replicastatus.SkipRequest `json:"skip,omitempty"`
 }
 
 // ConfigName returns the name of the setting that has the report.
@@ -45,6 +47,7 @@ type DamageList struct {
 	Damage  []replicastatus.Damage `json:"damage,omitempty"`  // open and recently ended
 	Omitted int                    `json:"omitted,omitempty"` // open damage beyond MaxDamage
 	Scrubs  []replicastatus.Scrub  `json:"scrubs,omitempty"`  // the running and the recent checks of topics
+	Skips   []replicastatus.Skip   `json:"skips,omitempty"`   // the latest of each partition, if the query names a topic
 	// Directories is empty if the user has no DESCRIBE right on the cluster.
 	Directories []replicastatus.Directory `json:"directories,omitempty"`
 }

@@ -6,12 +6,13 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file has the report on this broker's damaged files, and the command that makes its scrubber check a topic.
+// This file has the report on this broker's damaged files, and the commands that check a topic and that give up damaged records.
 
 const (
 	// damageCost is the memory in bytes for one entry of the report, including the copies that exist until it is encoded.
@@ -49,7 +50,24 @@ func damageReport(res *describedResource) any {
 			return report.DamageList{Error: err.Error()}
 		}
 	}
+	if q.Skip != nil {
+		if !res.maySkipDamage(q.Topic) {
+			return report.DamageList{Denied: true}
+		}
+		by := []any{"user", res.sender.Principal.String(), "client", res.sender.ClientHost}
+		if err := res.replicas.Skips.Start(q.Topic, *q.Skip, by...); err != nil {
+			return report.DamageList{Error: err.Error()}
+		}
+	}
 	return res.listDamage(q)
+}
+
+// maySkipDamage checks the right of DeleteRecords. That request refuses internal topics, so these need a right on the cluster too.
+func (res *describedResource) maySkipDamage(topic string) bool {
+	if !authorizeOne(res.sender, acl.Delete, acl.Topic, topic) {
+		return false
+	}
+	return !coordinators.IsInternalTopic(topic) || res.sender.AuthorizeCluster(acl.Alter)
 }
 
 func (res *describedResource) startScrub(topic string) error {
@@ -72,6 +90,9 @@ func (res *describedResource) listDamage(q report.DamageQuery) (list report.Dama
 	list.Omitted = max(len(open)-report.MaxDamage, 0)
 	list.Damage = slices.Concat(open[:len(open)-list.Omitted], slices.DeleteFunc(res.store.Damage.Ended(), hidesDamage))
 	list.Scrubs = slices.DeleteFunc(res.store.Scrubber.Requests(), func(s replicastatus.Scrub) bool { return hides(s.Topic) })
+	if q.Topic != "" && !hides(q.Topic) {
+		list.Skips = res.replicas.Skips.Latest(q.Topic)
+	}
 	if seesAll {
 		list.Directories = res.store.Scrubber.Directories()
 	}

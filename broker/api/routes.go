@@ -390,7 +390,7 @@ func (h *handlerSet) configRoutes() []server.Route {
 			Key: protocol.DescribeConfigs, Min: 0, Max: 4, MaxConcurrent: h.maxComputing,
 			Handle: decoded(h.describer.handle),
 			Rights: server.Rights{
-				acl.Topic:           acl.SetOf(acl.DescribeConfigs, acl.Describe),
+				acl.Topic:           acl.SetOf(acl.DescribeConfigs, acl.Describe, acl.Delete),
 				acl.Cluster:         acl.SetOf(acl.DescribeConfigs, acl.Describe, acl.ClusterAction, acl.Alter, acl.AlterConfigs),
 				acl.Group:           acl.SetOf(acl.DescribeConfigs, acl.Describe),
 				acl.TransactionalID: acl.SetOf(acl.Describe),

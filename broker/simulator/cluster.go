@@ -36,6 +36,7 @@ type Cluster struct {
 	ZooKeeper *ZooKeeper
 	Nodes     []*Node         // Nodes[i] runs the broker with the id i+1
 	Clients   *simnet.Process // the process of all clients
+	Log       *Log            // what the brokers have logged; only Start sets it
 	Failpoint Failpoint       // sees the writes of all nodes
 	// Watched are the partitions that the waits and the random faults look at. The test sets them.
 	Watched []protocol.TopicPartition

@@ -37,6 +37,7 @@ func Start(t *testing.T, opts ...Option) *Cluster {
 		Logger:     slog.New(slog.NewTextHandler(log, nil)),
 		Properties: merged(smallcluster.Properties(o.brokers), o.properties),
 	})
+	c.Log = log
 	t.Cleanup(func() {
 		c.Close()
 		c.Report()

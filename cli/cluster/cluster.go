@@ -52,7 +52,7 @@ which is the controller. The commands below it move partitions between brokers.
 	}
 	cmd.AddCommand(balanceCommand(c), replicateInternalTopicsCommand(c), decommissionCommand(c))
 	cmd.AddCommand(movesCommand(c), resumeCommand(c), cancelCommand(c), lossesCommand(c))
-	cmd.AddCommand(damageCommand(c), scrubCommand(c))
+	cmd.AddCommand(damageCommand(c), scrubCommand(c), skipDamageCommand(c))
 	return cmd
 }
 

@@ -167,6 +167,11 @@ func (l ListedDamage) print(cmd *cobra.Command) error {
 	if err := table.Print(); err != nil {
 		return err
 	}
+	isUnrepairable := func(d listedDamage) bool { return d.source.State == replicastatus.DamageUnrepairable }
+	if at := slices.IndexFunc(l.Damage, isUnrepairable); at >= 0 {
+		command := replicastatus.SkipCommand(l.Damage[at].Topic, l.Damage[at].Partition)
+		output.Warn(cmd.ErrOrStderr(), "consumers stop at unrepairable records; to give them up, run "+command)
+	}
 	if unlisted > 0 {
 		output.Warn(cmd.ErrOrStderr(), fmt.Sprintf("the list leaves out %s more; name a topic to see fewer", text.Thousands(unlisted)))
 	}

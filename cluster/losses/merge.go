@@ -92,6 +92,9 @@ func repeats(l, stored replicastatus.Loss) bool {
 	if l.Detail != stored.Detail { // for example, two relay topics have the same target
 		return false
 	}
+	if (l.Cause == replicastatus.DamagedLog) != (stored.Cause == replicastatus.DamagedLog) { // a skip and a gap are two losses
+		return false
+	}
 	return stored.Merged.Count == 0 && l.From == stored.From && l.TopicID == stored.TopicID && l.ProducerID == stored.ProducerID
 }
 

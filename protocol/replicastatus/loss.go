@@ -10,7 +10,8 @@ import (
 const NoLimit int64 = math.MaxInt64
 
 // Loss says that a partition has lost committed records, or may have. Its leader has covered their offsets with a gap, so that no
-// new record gets one of them. With a Kind, it reports a consequence of that which the broker cannot repair. From and To then
+// new record gets one of them. With the cause DamagedLog, there is no gap, and exactly the offsets from From up to To are lost.
+// With a Kind, it reports a consequence of that which the broker cannot repair. From and To then
 // enclose the offsets concerned, as far as they are known.
 type Loss struct {
 	Kind      LossKind `json:"kind,omitempty"`

@@ -42,6 +42,9 @@ type damage struct {
 	// LeftOut means that the state of the producers was built without these batches.
 	LeftOut bool `json:"left_out,omitempty"`
 
+	// isLacking means that a repair has found the offsets on no replica. The list always takes such damage, because an operator can
+	// give up only what is listed.
+	isLacking    bool
 	unrepairable bool
 	detail       string
 }
@@ -135,7 +138,7 @@ func (c *core) noteDamage(found *damage) error {
 				inSegment++
 			}
 		}
-		if inSegment >= maxDamagePerSegment && !d.LeftOut {
+		if inSegment >= maxDamagePerSegment && !d.LeftOut && !d.isLacking {
 			return list
 		}
 		isNew = true
@@ -150,9 +153,10 @@ func (c *core) noteDamage(found *damage) error {
 }
 
 func (c *core) damageError(d damage) error {
-	code := kerr.KafkaStorageError
+	var code error = kerr.KafkaStorageError
 	if d.unrepairable {
-		code = kerr.CorruptMessage
+		command := replicastatus.SkipCommand(c.status.partition.Topic, c.status.partition.Partition)
+		code = fmt.Errorf("no replica is intact; see `%s`: %w", command, kerr.CorruptMessage)
 	}
 	return fmt.Errorf("%s: %w in %s at offset %d (%s): %w",
 		c.status.partition, ErrDamaged, fileName(d.Segment, d.Suffix), d.From, d.Reason, code)

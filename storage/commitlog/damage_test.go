@@ -210,6 +210,8 @@ func TestCompactedLogIsCopiedAsAWhole(t *testing.T) {
 	})
 }
 
+func anyOffsets(_, _ int64) bool { return true }
+
 func TestSilenceIsNoLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestReplica(t, 5000)
@@ -220,7 +222,8 @@ func TestSilenceIsNoLoss(t *testing.T) {
 			Replicas: func(int64) iter.Seq2[Offer, error] {
 				return func(yield func(Offer, error) bool) { yield(Offer{}, ErrReplicaAbsent) }
 			},
-			GiveUp: func(from, _ int64) error { return fmt.Errorf("offset %d is given up", from) },
+			MayGiveUp: anyOffsets,
+			GiveUp:    func(from, _ int64) error { return fmt.Errorf("offset %d is given up", from) },
 		})
 		if _, readErr := r.consume(1000); !errors.Is(err, ErrReplicaAbsent) || !errors.Is(readErr, kerr.KafkaStorageError) {
 			t.Errorf("the repair returns %v, and a read %v; want both to wait", err, readErr)
@@ -258,7 +261,7 @@ func TestSkipGivesUpExactlyTheLostBatches(t *testing.T) {
 		}
 
 		var lost []offsetRange
-		must(t, r.Repair(t.Context(), RepairOptions{Replicas: donating(other), GiveUp: func(from, to int64) error {
+		must(t, r.Repair(t.Context(), RepairOptions{Replicas: donating(other), MayGiveUp: anyOffsets, GiveUp: func(from, to int64) error {
 			lost = append(lost, offsetRange{from, to})
 			return nil
 		}}))

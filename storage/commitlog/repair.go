@@ -26,7 +26,10 @@ import (
 // RepairOptions are the parameters of Log.Repair.
 type RepairOptions struct {
 	Replicas Replicas
-	// GiveUp, if set, makes the repair skip the offsets [from, to) that no replica has. It is called before they leave the log.
+	// MayGiveUp, if set, reports whether the repair may skip the offsets [from, to), which no replica has. A segment stays as it is
+	// unless all such offsets in it may be skipped.
+	MayGiveUp func(from, to int64) bool
+	// GiveUp is called for skipped offsets just before they leave the log. MayGiveUp needs it.
 	GiveUp func(from, to int64) error
 	// Pace, if set, is called after each piece of work with its bytes. It may pause.
 	Pace func(bytes int)
@@ -90,7 +93,8 @@ type repair struct {
 	// These fields are for the report.
 	donors  map[int32]bool // the brokers whose batches were used
 	skipped int64          // how many offsets were given up
-	lacking offsetRange    // the offsets that no replica has, if they have stopped the repair
+	lacking []offsetRange  // the offsets that no replica has
+	refused []offsetRange  // those of them that must not be given up
 }
 
 func (r *repair) run() error {
@@ -102,6 +106,9 @@ func (r *repair) run() error {
 		if found[s], err = r.rehearse(s); err != nil {
 			return err
 		}
+	}
+	if err := r.checkLacking(); err != nil {
+		return err
 	}
 	compaction, err := r.prepare()
 	if err != nil {
@@ -118,6 +125,14 @@ func (r *repair) run() error {
 		}
 	}
 	return r.finish()
+}
+
+// checkLacking returns an error if offsets are missing. A copy goes on after the first ones, so that the operator sees all of them.
+func (r *repair) checkLacking() error {
+	if len(r.refused) == 0 {
+		return nil
+	}
+	return fmt.Errorf("offset %d: %w", r.refused[0].from, ErrUnrepairable)
 }
 
 // has reports whether damage lies in one of the repair's segments.
@@ -247,8 +262,17 @@ func (r *repair) replace(compaction *Compaction, s *segment, found []piece) erro
 	if err := c.copyAll(); err != nil {
 		return err
 	}
+	if err := r.checkLacking(); err != nil {
+		return err
+	}
 	if err := c.setAside(append(found, c.damaged...)); err != nil {
 		return err
+	}
+	for _, lost := range c.skipped {
+		if err := r.options.GiveUp(lost.from, lost.to); err != nil {
+			return err
+		}
+		r.skipped += lost.to - lost.from
 	}
 	if err := to.Finish(modified); err != nil {
 		return err
@@ -324,7 +348,7 @@ func (r *repair) noteFailure(err error) {
 				continue
 			}
 			was := d.unrepairable
-			d.unrepairable = errors.Is(err, ErrUnrepairable) && d.From < r.lacking.to && r.lacking.from < d.To
+			d.unrepairable = slices.ContainsFunc(r.lacking, func(o offsetRange) bool { return d.From < o.to && o.from < d.To })
 			d.detail = err.Error()
 			if d.unrepairable && !was {
 				became = append(became, *d)

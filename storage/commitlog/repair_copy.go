@@ -27,6 +27,7 @@ type segmentCopy struct {
 	next            int64  // the first offset that is still to be copied
 	out             []byte // batches that wait for their write
 	damaged         []piece
+	skipped         []offsetRange // the offsets that were replaced by empty batches
 	// contradicted is the last batch of the segment that has contradicted another file, or the zero value.
 	contradicted header
 }
@@ -136,10 +137,8 @@ func (c *segmentCopy) replaceDamage(p piece, end int64) error {
 		switch {
 		case errors.Is(err, ErrUnrepairable) && d.Kind == contradiction && c.next == began:
 			return errKeepContradicted
-		case errors.Is(err, ErrUnrepairable) && c.repair.options.GiveUp != nil:
-			err = c.skip(min(d.To, end))
 		case errors.Is(err, ErrUnrepairable):
-			c.repair.lacking = offsetRange{c.next, d.To}
+			err = c.skip(*d, min(d.To, end))
 		}
 		if err != nil {
 			return fmt.Errorf("offset %d: %w", c.next, err)

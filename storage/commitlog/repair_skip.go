@@ -13,12 +13,20 @@ import (
 // This file gives up offsets that no replica has. Empty batches take their place, which all clients skip. Markers among the lost
 // batches are built again. Otherwise a transaction would stay open, or share the outcome of its producer's next one.
 
-// skip gives up the offsets from c.next on, up to the first one that a replica has, or up to end.
-func (c *segmentCopy) skip(end int64) error {
+// skip passes over the damaged offsets from c.next on, up to the first one that a replica has, or up to end. It gives them up if it may.
+func (c *segmentCopy) skip(d damage, end int64) error {
 	from := c.next
 	to, err := c.findEndOfLoss(from, end)
 	if err != nil {
 		return err
+	}
+	c.repair.lacking = append(c.repair.lacking, offsetRange{from, to})
+	if mayGiveUp := c.repair.options.MayGiveUp; mayGiveUp == nil || !mayGiveUp(from, to) {
+		d.isLacking = true
+		_ = c.noteDamage(&d) // the repair fails later, in checkLacking
+		c.repair.refused = append(c.repair.refused, offsetRange{from, to})
+		c.next = to
+		return nil
 	}
 	if c.to == nil { // this is the rehearsal
 		c.next = to
@@ -28,10 +36,7 @@ func (c *segmentCopy) skip(end int64) error {
 	if err != nil {
 		return err
 	}
-	if err := c.repair.options.GiveUp(from, to); err != nil {
-		return err
-	}
-	c.repair.skipped += to - from
+	c.skipped = append(c.skipped, offsetRange{from, to})
 	stops := append(slices.Collect(maps.Keys(markers)), to)
 	for _, e := range c.epochs.all() {
 		if from < e.offset && e.offset < to {
