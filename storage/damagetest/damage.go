@@ -1,11 +1,15 @@
 package damagetest
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path"
 	"strings"
+
+	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
 // Damage is one change of a log directory.
@@ -63,4 +67,17 @@ const keepSize = -1
 // IsAlarm reports whether a line of a broker's log says that it has found damage.
 func IsAlarm(line string) bool {
 	return strings.Contains(line, `msg="a file is damaged"`) || strings.Contains(line, `msg="a file was damaged"`)
+}
+
+// FlipIn changes a bit in the first occurrence of a text in a file.
+func FlipIn(fsys vfs.FS, file, text string) error {
+	content, err := vfs.ReadFile(fsys, file, math.MaxInt32)
+	if err != nil {
+		return err
+	}
+	position := bytes.Index(content, []byte(text))
+	if position < 0 {
+		return fmt.Errorf("%s lacks the text %q", file, text)
+	}
+	return Target{FS: fsys}.overwrite(file, position, []byte{content[position] ^ 1}, keepSize)
 }

@@ -4,10 +4,13 @@ import (
 	"context"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
@@ -76,7 +79,7 @@ func (f *fetcher) partsOf(resp *kmsg.FetchResponse) (all []responsePart) {
 			}
 			log, err := p.leadership.Log()
 			if err == nil {
-				err = source.ErrorForCode(q.ErrorCode)
+				err = p.fetchError(q.ErrorCode)
 			}
 			switch {
 			case p.closed.Load():
@@ -154,4 +157,13 @@ func (f *fetcher) planNextFetch(part *responsePart) {
 		p.slowUntil = 0
 		f.reassign(p)
 	}
+}
+
+// fetchError returns the error for the code with which the source has answered a fetch of the partition.
+func (p *Partition) fetchError(code int16) error {
+	if code != kerr.CorruptMessage.Code {
+		return source.ErrorForCode(code)
+	}
+	return source.Stop(mirrorstatus.Damaged, "the source's log is damaged at offset %d; if no replica is intact there, run %s there",
+		p.fetchOffset, replicastatus.SkipCommand(p.name.Topic, p.name.Partition))
 }
