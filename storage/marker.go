@@ -61,6 +61,16 @@ func (d *directory) removeMarker() (existed bool, err error) {
 	return true, d.fs.Remove(name)
 }
 
+// NameBrokerEpoch reports whether the marker of some directory may have a broker epoch. Only then does Load use Registrations.Last.
+func (ds Directories) NameBrokerEpoch() bool {
+	for d := range ds.online() {
+		if epoch, err := d.readMarkerEpoch(); !errors.Is(err, fs.ErrNotExist) && (err != nil || epoch != unknownBrokerEpoch) {
+			return true
+		}
+	}
+	return false
+}
+
 // readMarkerEpoch returns the broker epoch in the marker. It is unknown if the content is invalid or empty.
 func (d *directory) readMarkerEpoch() (int64, error) {
 	const maxMarkerBytes = 1 << 10

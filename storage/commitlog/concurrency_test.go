@@ -4,6 +4,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"io/fs"
+	"math/rand/v2"
 	"runtime"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
@@ -95,6 +97,9 @@ func TestReadersAndWriters(t *testing.T) {
 		})
 	}
 	wg.Wait()
+	for read.Load() == 0 && !t.Failed() { // on a busy machine, the writer can finish before a reader has run
+		runtime.Gosched()
+	}
 	close(done)
 	readers.Wait()
 	if read.Load() == 0 || l.EndOffset() != 2*total {
@@ -248,5 +253,54 @@ func TestRollDuringSync(t *testing.T) {
 	must(t, l.Flusher.Sync(l.EndOffset()))
 	if l.Flusher.RecoveryPoint() < 2 || l.Flusher.SealedUnsynced() {
 		t.Errorf("recovery point %d, %t; want at least 2, false", l.Flusher.RecoveryPoint(), l.Flusher.SealedUnsynced())
+	}
+}
+
+// Checks take no lock. They must not take an append, a truncation or retention for damage.
+func TestChecksRaiseNoFalseAlarm(t *testing.T) {
+	o := testOptions(vfstest.NewMem())
+	o.Config.SegmentBytes = 2000
+	o.Config.RetentionBytes = 6000
+	o.OnDamage = func(d replicastatus.Damage) { t.Errorf("false alarm: %+v", d) }
+	l := mustOpen(t, o)
+	var done atomic.Bool
+	var checkers sync.WaitGroup
+	for _, check := range []func(from int64){
+		func(from int64) { _, _ = l.Scrub(from, 1000) },
+		func(int64) { _, _ = l.Scrub(0, 10_000) },
+		func(from int64) { _ = l.VerifyEpochs(from) },
+		func(from int64) { _, _, _, _ = l.Reader.OffsetForTimestamp(1000+10*from, l.EndOffset()) },
+		func(from int64) {
+			r, _ := l.Reader.readVerified(l.segments.list(), readLimits{from: from, upTo: l.EndOffset(), maxBytes: 1000})
+			r.Release()
+			_, _ = l.Reader.AbortedTransactions(from, l.EndOffset())
+		},
+	} {
+		checkers.Go(func() {
+			for !done.Load() { // errors are normal here, because the offsets come and go
+				check(max(l.EndOffset()-10, l.StartOffset()))
+				runtime.Gosched()
+			}
+		})
+	}
+	defer checkers.Wait()
+	defer done.Store(true)
+	rnd := rand.New(rand.NewPCG(1, 1))
+	for epoch := range int32(400) {
+		h := &script{t: t, epoch: epoch, next: l.EndOffset()}
+		for range 3 {
+			h.plain(1 + rnd.IntN(3))
+			h.write(int64(epoch))
+			h.end(int64(epoch), rnd.IntN(2) == 0)
+		}
+		for _, b := range h.batches {
+			_, err := l.AppendAsFollower(b, epoch)
+			must(t, err)
+			runtime.Gosched()
+		}
+		must(t, l.TruncateTo(h.batches[3*rnd.IntN(3)].BaseOffset()))
+		l.AdvanceHighWatermark(l.EndOffset())
+		_, err := l.Retention.DeleteExpired(time.UnixMilli(0))
+		must(t, err)
 	}
 }

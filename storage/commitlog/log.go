@@ -63,7 +63,7 @@ type core struct {
 
 	cleaned       atomic.Int64             // see Compactor.CleanedOffset; at most the end offset, and changed with mu held
 	damage        atomic.Pointer[[]damage] // nil if there is none; replaced, and never changed in place
-	truncating    atomic.Uint32            // counts up before and after a truncation changes the offsets and segments; see view
+	truncating    atomic.Uint32            // odd while a truncation changes the segments; see beginTruncation
 	ignoresEpochs atomic.Bool              // the batches' leader epochs do not ascend, so they are not checked
 }
 

@@ -47,11 +47,14 @@ func (rd *Reader) findTimeInSegments(list []*segment, ts, start, upTo int64) (fo
 
 // findTime does that search in one segment.
 func (rd *Reader) findTime(s *segment, ts, start, upTo int64) (foundRecord, error) {
-	from, err := s.indexes().times.lookup(ts) // all batches before from.offset are older than ts
+	var from timestampOffset // all batches before from.offset are older than ts
+	err := rd.reportFrom(s, func(v *view) (_ *damage, err error) {
+		if from, err = s.indexes().times.lookup(ts); err != nil {
+			return nil, err
+		}
+		return v.checkTimeEntry(from)
+	})
 	if err != nil {
-		return notFound, err
-	}
-	if err := rd.reportFrom(s, func(v *view) (*damage, error) { return v.checkTimeEntry(from) }); err != nil {
 		return notFound, err
 	}
 	mayHaveIt := func(h header) bool { return h.maxTimestamp >= ts }

@@ -31,7 +31,7 @@ func (rd *Reader) AbortedTransactions(from, upTo int64) ([]AbortedTxn, error) {
 // eachAborted calls visit for the transactions that overlap [from, upTo), with the segment whose index lists them. It reports the
 // damage that visit returns, or that the indexes have.
 func (rd *Reader) eachAborted(list []*segment, from, upTo int64, visit func(*segment, AbortedTxn) *damage) error {
-	generation := rd.truncating.Load()
+	generation := rd.awaitTruncation()
 	for _, s := range segmentsFrom(list, from) {
 		var found *damage
 		done := false

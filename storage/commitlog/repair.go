@@ -95,6 +95,7 @@ type repair struct {
 	skipped int64          // how many offsets were given up
 	lacking []offsetRange  // the offsets that no replica has
 	refused []offsetRange  // those of them that must not be given up
+	emptied int64          // how many offsets at the end of a segment no replica has, where compaction may explain that
 }
 
 func (r *repair) run() error {
@@ -326,6 +327,9 @@ func (r *repair) outcome() (replicastatus.DamageState, string) {
 	if len(r.donors) > 0 {
 		parts = append(parts, "the records are copied from "+text.Plural(len(r.donors), "broker ", "brokers ")+
 			text.Join(slices.Sorted(maps.Keys(r.donors)), ", "))
+	}
+	if r.emptied > 0 {
+		parts = append(parts, fmt.Sprintf("no replica has records at %s, which are either compacted or lost", text.Count(r.emptied, "offset")))
 	}
 	if r.skipped > 0 {
 		parts = append(parts, fmt.Sprintf("no replica had %s, so an operator has given them up", text.Count(r.skipped, "offset")))

@@ -130,8 +130,8 @@ func (c *segmentCopy) replaceDamage(p piece, end int64) error {
 	if err := c.report(d); errors.Is(err, errTruncated) {
 		return err
 	}
-	began := c.next
 	c.next = max(c.next, min(d.To, c.offsets.localStart())) // deleted records need no copy
+	began := c.next
 	for c.next < min(d.To, end) {
 		err := c.copyFromReplica(end, d.Kind == contradiction || c.mayHaveHoles(c.segment))
 		switch {
@@ -150,6 +150,9 @@ func (c *segmentCopy) replaceDamage(p piece, end int64) error {
 // addOwn adds a piece of the segment that is intact, or only contradicted.
 func (c *segmentCopy) addOwn(batches *verifier, p piece) error {
 	if p.batch == nil { // the offsets at the segment's end have no batches
+		if c.to != nil {
+			c.repair.emptied += p.damage.To - max(c.next, p.damage.From)
+		}
 		c.next = max(c.next, p.damage.To)
 		return nil
 	}

@@ -62,32 +62,11 @@ func (t truncation) withinSegment(offset int64) error {
 	l := t.log
 	list := l.segments.list()
 	i := max(0, indexOfSegment(list, offset)) // the index of the segment that contains offset
-	s := list[i]
-	remaining, removed := list[:i+1], list[i+1:]
-	end, size, err := l.endAfterTruncation(s, offset)
+	end, size, err := l.endAfterTruncation(list[i], offset)
 	if err != nil {
 		return err
 	}
-	// Update the state in memory first, so that no reader looks for data that is being removed.
-	l.truncating.Add(1)
-	l.Flusher.truncate(end, size)
-	l.Compactor.onTruncated(end)
-	l.offsets.truncate(end)
-	l.noteTruncation(end) // tells a Copy, which may be moving the log to another directory
-	l.segments.publish(slices.Clip(remaining))
-	l.Reader.tail.reset(s, end, size) // the cached positions of the newest batches
-	s.size.Store(size)
-	lower(&l.Reader.loadedEnd, end)
-	l.truncating.Add(1)
-
-	// Now change the files.
-	if err := l.Retention.deleted.saveThenDropAll(slices.Backward(removed), t.save); err != nil {
-		return err
-	}
-	if err := l.Producers.snapshots.dropIf(func(at int64) bool { return at > end }); err != nil {
-		return err
-	}
-	if err := s.truncate(end, size); err != nil {
+	if err := t.cutSegments(list[:i+1], list[i+1:], end, size); err != nil {
 		return err
 	}
 	t.forgetCommitted()
@@ -104,6 +83,30 @@ func (t truncation) withinSegment(offset int64) error {
 		return err
 	}
 	return l.Metadata.writeCheckpoints() // now, and not only in the background: they must have the lowered offsets
+}
+
+// cutSegments drops the removed segments, and gives the last remaining one its new end offset and size.
+func (t truncation) cutSegments(remaining, removed []*segment, end, size int64) error {
+	l, s := t.log, remaining[len(remaining)-1]
+	defer l.beginTruncation()()
+	// Update the state in memory first, so that no reader looks for data that is being removed.
+	l.Flusher.truncate(end, size)
+	l.Compactor.onTruncated(end)
+	l.offsets.truncate(end)
+	l.noteTruncation(end) // tells a Copy, which may be moving the log to another directory
+	l.segments.publish(slices.Clip(remaining))
+	l.Reader.tail.reset(s, end, size) // the cached positions of the newest batches
+	s.size.Store(size)
+	lower(&l.Reader.loadedEnd, end)
+
+	// Now change the files.
+	if err := l.Retention.deleted.saveThenDropAll(slices.Backward(removed), t.save); err != nil {
+		return err
+	}
+	if err := l.Producers.snapshots.dropIf(func(at int64) bool { return at > end }); err != nil {
+		return err
+	}
+	return s.truncate(end, size)
 }
 
 const removedByTruncation = "a truncation has removed the records"

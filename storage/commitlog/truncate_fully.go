@@ -30,10 +30,9 @@ func (t truncation) emptyAndStartAt(offset int64) error {
 	l.Flusher.emptyAndUntouched = false // this flag lets Close skip the sync of an untouched log, but now the files change
 	list := l.segments.list()
 	l.Compactor.onEmptied()
-	l.truncating.Add(1)
+	defer l.beginTruncation()()
 	l.offsets.reset(offset) // first, so that no reader looks for data that is being removed
 	l.Reader.loadedEnd.Store(0)
-	l.truncating.Add(1)
 	l.noteTruncation(0) // a move to another log directory must start over, because the producers' state is gone, too
 	if err := l.Retention.deleted.saveThenDropAll(slices.Backward(list), t.save); err != nil {
 		return l.status.fail("truncating", err)

@@ -202,7 +202,7 @@ func (v *verifier) checkEnd() (piece, error) {
 	// The active segment of a follower can end inside a hole. A sealed one ends early if its indexes cannot store the next offsets.
 	isExplained := v.mayHaveHoles(v.segment) || !v.sealed || !fits(v.segment.base, v.limit-1)
 	switch {
-	case indexed < from && isExplained:
+	case indexed < from && (isExplained || v.size == 0): // the empty segments of Kafka's cleaner outlast the topic's compaction
 		return piece{}, io.EOF
 	case indexed < from || indexed >= v.limit || isExplained: // the topic may have been compacted once, or the index may be wrong
 		missing.Kind = contradiction

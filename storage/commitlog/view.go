@@ -29,7 +29,7 @@ var (
 	errReplaced  = errors.New("the segment was removed or replaced meanwhile")
 )
 
-// openView opens a segment of the log. The caller must close the view. The error may be errReplaced or errTruncated.
+// openView opens a segment of the log. The caller must close the view. The error may be errReplaced.
 func (c *core) openView(s *segment) (view, error) {
 	v, err := c.beginView(s)
 	if err == nil {
@@ -52,10 +52,8 @@ func (c *core) openUncachedView(s *segment) (view, error) {
 
 // beginView reads the state of the log in the reverse order of an append's writes. The size and the epochs thus cover the limit.
 func (c *core) beginView(s *segment) (view, error) {
-	v := view{core: c, segment: s, generation: c.truncating.Load(), limit: c.offsets.end.Load()}
-	if v.generation%2 == 1 {
-		return v, errTruncated
-	}
+	v := view{core: c, segment: s, generation: c.awaitTruncation()}
+	v.limit = c.offsets.end.Load()
 	list := c.segments.list()
 	i := indexOfSegment(list, s.base)
 	if i < 0 || list[i] != s {
@@ -70,6 +68,22 @@ func (c *core) beginView(s *segment) (view, error) {
 		v.epochList = c.epochs.all()
 	}
 	return v, nil
+}
+
+// awaitTruncation waits while a truncation changes the segments, and returns core.truncating.
+func (c *core) awaitTruncation() (generation uint32) {
+	if generation = c.truncating.Load(); generation%2 == 0 {
+		return generation
+	}
+	c.mu.Lock() // the truncation holds it
+	defer c.mu.Unlock()
+	return c.truncating.Load()
+}
+
+// beginTruncation makes all views outdated, and lets new ones wait until end is called. The caller holds mu, and opens no view meanwhile.
+func (c *core) beginTruncation() (end func()) {
+	c.truncating.Add(1)
+	return func() { c.truncating.Add(1) }
 }
 
 func (v *view) close() {
