@@ -87,6 +87,7 @@ func (c *segmentCopy) lostMarkers(from, to int64) (map[int64]record.Batch, error
 		open[p.ID] = p
 	}
 	markers := map[int64]record.Batch{}
+	nextAborted := map[int64]int64{} // by producer, where its next aborted transaction begins
 	err := c.segment.indexes().txns.each(func(_ int, t AbortedTxn) bool {
 		if p, _ := c.repair.producers.Producer(t.ProducerID); from <= t.LastOffset && t.LastOffset < to {
 			markers[t.LastOffset] = record.EndTxnMarker(t.ProducerID, max(p.Epoch, 0), max(p.CoordinatorEpoch, 0), false, c.timestamp())
@@ -94,12 +95,15 @@ func (c *segmentCopy) lostMarkers(from, to int64) (map[int64]record.Batch, error
 		if p, isOpen := open[t.ProducerID]; isOpen && t.LastOffset >= from && t.FirstOffset <= p.TxnFirstOffset {
 			delete(open, t.ProducerID)
 		}
+		if _, isKnown := nextAborted[t.ProducerID]; !isKnown && t.LastOffset >= to {
+			nextAborted[t.ProducerID] = t.FirstOffset
+		}
 		return true
 	})
 	if err != nil {
 		return nil, err
 	}
-	if err := c.dropEndingLater(open, to); err != nil {
+	if err := c.dropEndingLater(open, nextAborted, to); err != nil {
 		return nil, err
 	}
 	commits := c.findLeftOut(from, to) == nil
@@ -116,8 +120,9 @@ func (c *segmentCopy) lostMarkers(from, to int64) (map[int64]record.Batch, error
 }
 
 // dropEndingLater removes the transactions that need no marker before an offset: a later marker commits them, or they are still open
-// at the end of the segment. If nothing shows which are open there, it removes all.
-func (c *segmentCopy) dropEndingLater(open map[int64]producerstate.Producer, from int64) error {
+// at the end of the segment. If nothing shows which are open there, it removes all. A marker after the offset in nextAborted belongs
+// to a later transaction. It can be the first one that is intact.
+func (c *segmentCopy) dropEndingLater(open map[int64]producerstate.Producer, nextAborted map[int64]int64, from int64) error {
 	if len(open) == 0 {
 		return nil
 	}
@@ -152,7 +157,8 @@ func (c *segmentCopy) dropEndingLater(open map[int64]producerstate.Producer, fro
 		_, isUndecided := undecided[id]
 		if marker, isMarker, _ := record.ParseMarker(p.batch); isMarker && isUndecided {
 			delete(undecided, id)
-			if marker.Type == record.ControlCommit {
+			next, hasNext := nextAborted[id]
+			if marker.Type == record.ControlCommit && (!hasNext || p.base < next) {
 				delete(open, id)
 			}
 		}
