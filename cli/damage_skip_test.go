@@ -26,6 +26,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
+	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -85,26 +86,40 @@ func (d damagedTopic) offsetOf(text string) int64 {
 	return offset
 }
 
-// flip changes the last byte of a batch in the first segment of some brokers, once the batch is old enough to be checked.
+// flip changes the last byte of a batch on some brokers, once the batch is old enough to be checked.
 func (d damagedTopic) flip(offset int64, brokers ...int32) (damaged record.Batch) {
 	d.Helper()
 	time.Sleep(3 * time.Second)
 	for _, id := range brokers {
-		end := 0
-		for b := range simulator.BatchesOf(d.logOn(id)) {
-			end += len(b)
-			if damaged = b; b.LastOffset() >= offset {
-				break
-			}
-		}
-		damaged[len(damaged)-1] ^= 1
-		n := d.cluster.Nodes[id-1]
-		f, err := n.Disk.OpenFile(path.Join(n.DirOf(d.tp), d.tp.String(), "00000000000000000000.log"), os.O_WRONLY, 0)
-		d.must(err)
-		_, err = f.WriteAt(damaged, int64(end-len(damaged)))
-		d.must(errors.Join(err, f.Close()))
+		damaged = d.flipOn(d.cluster.Nodes[id-1], offset)
 	}
 	return damaged
+}
+
+func (d damagedTopic) flipOn(n *simulator.Node, offset int64) record.Batch {
+	d.Helper()
+	dir := path.Join(n.DirOf(d.tp), d.tp.String())
+	entries, err := n.Disk.ReadDir(dir)
+	d.must(err)
+	for _, e := range entries {
+		if path.Ext(e.Name()) != ".log" {
+			continue
+		}
+		segment, err := vfs.ReadFile(n.Disk, path.Join(dir, e.Name()), 1<<20)
+		d.must(err)
+		for b := range simulator.BatchesOf(segment) {
+			if b.BaseOffset() <= offset && offset <= b.LastOffset() {
+				b[len(b)-1] ^= 1
+				f, err := n.Disk.OpenFile(path.Join(dir, e.Name()), os.O_WRONLY, 0)
+				d.must(err)
+				_, err = f.WriteAt(segment, 0)
+				d.must(errors.Join(err, f.Close()))
+				return b
+			}
+		}
+	}
+	d.Fatalf("broker %d lacks offset %d of %v", n.ID, offset, d.tp)
+	return nil
 }
 
 // leader returns the leader and its epoch.
@@ -196,9 +211,10 @@ func TestConsumerGetsPastADamagedLeader(t *testing.T) {
 		orders := useOrders(t, 4, 1, 2, 3)
 		damaged := orders.flip(2, 1)
 		orders.expectConsumed("v0 v1 v2 v3 v4")
-		if leader, _ := orders.leader(); leader == 1 {
-			t.Error("the damaged replica still leads")
-		}
+		poll.Until(t, "another replica leads", func() bool {
+			leader, _ := orders.leader()
+			return leader > 1
+		})
 		orders.awaitEqual(1, 2, 3)
 		if aside := orders.setAsideOn(1); !bytes.Equal(aside, damaged) {
 			t.Errorf("these bytes are set aside: %x, want %x", aside, damaged)
@@ -291,6 +307,9 @@ func TestSkipGivesUpWhatNoReplicaHas(t *testing.T) {
 				orders.awaitEqual(replicas...)
 				wantParts(t, succeedLine(t, "", "cluster losses").out, "orders 0 1 to 1 certain damaged-log", "orders 0 3 to 3 certain")
 				wantParts(t, doctorFinds(t, diagnose.CheckLostRecords)[0].Line(), "to damage that an operator has skipped")
+				if found := doctorFinds(t, diagnose.CheckSetAsideRecords); len(found) > 0 {
+					t.Errorf("doctor takes damaged bytes for records that can be saved: %+v", found)
+				}
 				refused(t, exit.NotFound, "`gracchus cluster losses orders` shows", line...)
 			})
 		})
@@ -338,20 +357,31 @@ func TestSkipOfManyPlaces(t *testing.T) {
 	})
 }
 
-// slowSkip makes a skip take three seconds, because the leader gets no answer from its follower until then.
+// slowSkip makes a skip take more than two seconds, because the leader asks its follower six times over a slow link.
 func slowSkip(t *testing.T) damagedTopic {
 	t.Helper()
 	orders := useOrders(t, 2, 1, 2)
-	orders.flip(1, 1, 2)
+	for _, offset := range []int64{0, 2, 4} {
+		orders.flip(offset, 1, 2)
+	}
 	orders.findAll()
-	time.AfterFunc(3*time.Second, orders.cluster.Cut([2]string{simulator.BrokerHost(1), simulator.BrokerHost(2)}))
+	time.Sleep(time.Minute)
+	setDelay := func(delay time.Duration) {
+		orders.cluster.Net.SetQuality(simulator.BrokerHost(1), simulator.BrokerHost(2), simnet.Quality{Delay: delay})
+	}
+	setDelay(400 * time.Millisecond)
+	t.Cleanup(func() { setDelay(0) })
 	return orders
 }
 
 func TestSkipOutlastsTheTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		orders := slowSkip(t)
-		expect(t, "orders-0 has lost the offsets 1 to 1\n", "", strings.Fields(orders.skipLine()+" --yes --timeout 2s")...)
+		began := time.Now()
+		wantParts(t, succeedLine(t, "", orders.skipLine()+" --yes --timeout 2s").out, "orders-0 has lost the offsets 4 to 4")
+		if took := time.Since(began); took <= 2*time.Second {
+			t.Errorf("the skip has taken only %v", took)
+		}
 	})
 }
 
@@ -363,7 +393,7 @@ func TestSkipOutlastsTheCommand(t *testing.T) {
 		got := runInto(ctx, io.Discard, strings.Fields(orders.skipLine()+" --yes")...)
 		wantParts(t, got.err, "the leader may go on", "`gracchus cluster losses orders`")
 		orders.awaitEqual(1, 2)
-		wantParts(t, succeedLine(t, "", "cluster losses").out, "orders 0 1 to 1 certain damaged-log")
+		wantParts(t, succeedLine(t, "", "cluster losses").out, "orders 0 4 to 4 certain damaged-log")
 	})
 }
 

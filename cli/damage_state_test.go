@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -13,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
-	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // These tests damage batches that the broker itself needs, on the only replica.
@@ -89,7 +89,8 @@ func TestQueueWaitsForTheSkip(t *testing.T) {
 }
 
 func TestQueueGoesOnWithoutAPartOfItsState(t *testing.T) {
-	for _, offset := range []int64{0, 1, 2} {
+	// The first record is the snapshot, without which the later ones have no meaning.
+	for offset, want := range map[int64]string{0: "v0\nv1\nv2\nv3\n", 1: "v3\n", 2: "v3\n"} {
 		t.Run(fmt.Sprint("offset ", offset), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := useStatefulBroker(t)
@@ -105,7 +106,7 @@ func TestQueueGoesOnWithoutAPartOfItsState(t *testing.T) {
 				state.waitQuietly()
 				state.skip(offsetsOf(lost.BaseOffset(), lost.NextOffset())...)
 				time.Sleep(time.Minute)
-				expectDrained(t, "v3\n", "consume", "jobs", "--queue", "workers")
+				expectDrained(t, want, "consume", "jobs", "--queue", "workers")
 			})
 		})
 	}
@@ -212,40 +213,45 @@ func (d damagedTopic) expectAll(want ...string) {
 }
 
 func TestRelayGoesOnWithoutAHeldRecord(t *testing.T) {
-	for _, isBeforeCheckpoint := range []bool{false, true} {
-		t.Run(fmt.Sprint("before the checkpoint: ", isBeforeCheckpoint), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				in, out := useRelay(t)
-				lost := in.offsetOf("value-b")
-				if isBeforeCheckpoint { // a load after a skip writes one
-					in.flip(0, 1)
-					in.findAll()
-					in.skip(0)
-					in.restart()
-				}
-				in.flip(lost, 1)
-				time.Sleep(time.Hour)
-				in.produce("value-e")
-				in.waitQuietly()
-				out.expectAll("a", "c")
-				in.skip(lost)
-				time.Sleep(time.Minute)
-				poll.UntilNil(t, "the relay has passed on the rest", func() error { return out.hasOnce("a", "c", "d", "e") })
-				expect(t, "", "", "consume", "in.failed", "--from-beginning", "--exit")
-			})
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		in, out := useRelay(t)
+		lost := in.offsetOf("value-b")
+		in.flip(lost, 1)
+		time.Sleep(time.Hour)
+		in.produce("value-e")
+		in.waitQuietly()
+		out.expectAll("a", "c")
+		in.skip(lost)
+		time.Sleep(time.Minute)
+		succeedLine(t, "value-f\n", "produce in")
+		time.Sleep(time.Minute)
+		got := strings.Fields(succeedLine(t, "", "consume out --from-beginning --exit").out)
+		if slices.Sort(got); strings.Join(got, " ") != "value-a value-c value-d value-e value-f" {
+			t.Errorf("the target has %q", got)
+		}
+		expect(t, "", "", "consume", "in.failed", "--from-beginning", "--exit")
+	})
 }
 
-// hasOnce returns an error unless the topic has exactly these values, in any order.
-func (d damagedTopic) hasOnce(want ...string) error {
-	got := succeedLine(d.T, "", "consume "+d.tp.Topic+" --from-beginning --exit").out
-	for _, v := range want {
-		if strings.Count(got, "value-"+v) != 1 || strings.Count(got, "\n") != len(want) {
-			return fmt.Errorf("%v has %q, want %v", d.tp, got, want)
+// A load does not read the records before the checkpoint, so the relay finds out only when they are due.
+func TestRelayGoesOnWithoutMovedRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		in, out := useRelay(t)
+		in.flip(0, 1)
+		in.findAll()
+		in.skip(0) // this seals the segment, so the relay moves b and d out of it, and writes a checkpoint
+		in.restart()
+		time.Sleep(10 * time.Minute)
+		moves := in.flip(in.offsetOf("value-b"), 1)
+		if !moves.IsControl() || moves.Count() != 2 {
+			t.Fatal("the relay has not moved both records")
 		}
-	}
-	return nil
+		time.Sleep(time.Hour)
+		in.skip(offsetsOf(moves.BaseOffset(), moves.NextOffset())...)
+		in.produce("value-e")
+		time.Sleep(time.Minute)
+		out.expectAll("a", "c", "e")
+	})
 }
 
 func TestRelayGoesOnWithoutAPartOfItsState(t *testing.T) {
@@ -274,4 +280,21 @@ func TestRelayGoesOnWithoutAPartOfItsState(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRelayGoesOnWithoutItsCheckpoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		in, out := useRelay(t)
+		in.flip(0, 1)
+		in.findAll()
+		in.skip(0)
+		checkpoint := logOf(t, in.cluster, "in").EndOffset()
+		in.restart() // a load after a skip writes a checkpoint
+		in.flip(checkpoint, 1)
+		in.restart()
+		in.findAll()
+		in.skip(checkpoint)
+		time.Sleep(2 * time.Hour)
+		out.expectAll("a", "c", "b", "d")
+	})
 }

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
@@ -28,7 +27,7 @@ type repairs struct {
 
 	wakeup chan struct{}
 	failed map[protocol.TopicPartition]*failedRepair // only the method run uses it
-	mu     sync.Mutex                                // held during a repair
+	turn   chan struct{}                             // full during a repair; a skip that waits for it must notice the end of its context
 }
 
 // failedRepair says when a repair is tried again.
@@ -110,8 +109,10 @@ func (r *repairs) repair(ctx context.Context, tp protocol.TopicPartition, option
 	if err := p.roleState.checkDisk(current.log); err != nil {
 		return err
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	if err := async.Acquire(ctx, r.turn); err != nil {
+		return err
+	}
+	defer func() { <-r.turn }()
 	var pacer pacing.Pacer
 	options.Replicas = donors{partition: p, peers: r.peers}.offers(ctx)
 	options.Pace = func(bytes int) { pacer.GiveWay(ctx, r.shared.producers, &pacing.Transfer, pacing.Work{Bytes: bytes}) }
