@@ -96,7 +96,8 @@ func (e *examination) checkReports(ctx context.Context) (o outcome) {
 	if f.Dirs > 0 && !has(diagnose.CheckFullDisk, diagnose.CheckFailedDisk) {
 		o.say("There is room in %s.", text.CountAs(f.Dirs, "log directory", "log directories"))
 	}
-	if len(f.Scrubbed) > 0 && !has(diagnose.CheckDamagedFiles) {
+	e.hasOpenDamage = has(diagnose.CheckDamagedFiles)
+	if len(f.Scrubbed) > 0 && !e.hasOpenDamage {
 		o.say("%s of no open damage: %s.", text.CountAs(len(f.Scrubbed), "broker knows", "brokers know"), diagnose.LastChecks(f.Scrubbed))
 	}
 	ofHosts := []diagnose.Check{

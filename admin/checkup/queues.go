@@ -34,7 +34,7 @@ func (e *examination) checkQueues(ctx context.Context) (o outcome) {
 		}
 	}
 	fullyChecked := len(o.gaps) == gapsBefore // the earlier gaps are about groups that could not be listed or described
-	if len(queues) > 0 && fullyChecked && len(o.problems) == 0 {
+	if len(queues) > 0 && fullyChecked && len(o.problems) == 0 && !e.hasOpenDamage {
 		o.say("Nothing holds up %s.", text.Count(len(queues), "queue"))
 	}
 	return o

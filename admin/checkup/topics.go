@@ -24,7 +24,7 @@ func (e *examination) checkRelays(ctx context.Context) (o outcome) {
 		pending += total.Pending()
 		unknown += uncounted
 	}
-	if len(topics) > 0 && unknown == 0 && len(o.problems) == 0 {
+	if len(topics) > 0 && unknown == 0 && len(o.problems) == 0 && !e.hasOpenDamage {
 		o.say("Nothing holds up %s, with %s.", text.Count(len(topics), "relay topic"), text.Count(int(pending), "pending record"))
 	}
 	return o

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
 // deliveryError is an error that the caller's function deliver has returned.
@@ -16,6 +18,18 @@ func (e *deliveryError) Unwrap() error { return e.error }
 type dataError struct{ error }
 
 func (e *dataError) Unwrap() error { return e.error }
+
+// damageError explains a CORRUPT_MESSAGE of a fetch. offset is unknownOffset for a queue, whose broker chooses the records.
+func damageError(topic string, partition int32, offset int64) error {
+	place := ""
+	if offset != unknownOffset {
+		place = fmt.Sprintf(" at offset %d", offset)
+	}
+	return &dataError{fmt.Errorf("partition %d of topic %s is damaged%s (%s): if no replica is intact, see `%s`",
+		partition, topic, place, kerr.CorruptMessage.Message, replicastatus.SkipCommand(topic, partition))}
+}
+
+const unknownOffset = -1
 
 // OffsetGoneError means that a span begins after the end of its partition.
 type OffsetGoneError struct{ Span }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/internal/lists"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
 // boundedChunk is a chunk of which only the offsets in [next, end) are to be delivered.
@@ -157,8 +156,7 @@ func (r *Reader) forwardBatches(ctx context.Context, s *Span, p *kmsg.FetchRespo
 			return r.skipDeleted(ctx, s)
 		}
 		if errors.Is(err, kerr.CorruptMessage) {
-			return &dataError{fmt.Errorf("partition %d of topic %s is damaged at offset %d (%s): if no replica is intact, see `%s`",
-				s.Partition, s.Topic, s.Next, kerr.CorruptMessage.Message, replicastatus.SkipCommand(s.Topic, s.Partition))}
+			return damageError(s.Topic, s.Partition, s.Next)
 		}
 		return fmt.Errorf("partition %d of topic %s: %w", s.Partition, s.Topic, err)
 	}

@@ -24,6 +24,16 @@ type shareSession struct {
 	lockDuration  time.Duration    // how long the worker may hold a record
 }
 
+// shareFetchError is the error of one partition in a fetch.
+type shareFetchError struct {
+	sharePartition
+	err error
+}
+
+func (e *shareFetchError) Error() string { return fmt.Sprintf("partition %d: %v", e.partition, e.err) }
+
+func (e *shareFetchError) Unwrap() error { return e.err }
+
 // advanceEpoch is called with the result of each request. After an error, the next request opens a new session.
 func (s *shareSession) advanceEpoch(err error) {
 	s.epoch = s.epoch%math.MaxInt32 + 1 // MaxInt32 is followed by 1, because 0 would open a new session
@@ -67,7 +77,7 @@ func (s *shareSession) fetch(
 		for _, p := range t.Partitions {
 			if failure := withMessage(p.ErrorCode, p.ErrorMessage); failure != nil {
 				if err == nil {
-					err = fmt.Errorf("partition %d: %w", p.Partition, failure)
+					err = &shareFetchError{sharePartition{t.TopicID, p.Partition}, failure}
 				}
 			} else if len(p.AcquiredRecords) > 0 {
 				slices.SortFunc(p.AcquiredRecords, func(a, b kmsg.ShareFetchResponseTopicPartitionAcquiredRecord) int {

@@ -2,6 +2,7 @@ package records
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -109,7 +110,7 @@ func (w *Worker) fetchAndHandle(ctx context.Context, leader int32, wait time.Dur
 	defer cancel()
 	got, fetchErr := s.fetch(asking, w.partitionsByLeader[leader], int32(most), wait)
 	if len(got) == 0 {
-		return fetchErr
+		return w.explainDamage(fetchErr)
 	}
 	// Records have come, so fetchErr concerns at most some partitions. Handle the records first.
 	begun := time.Now()
@@ -122,6 +123,16 @@ func (w *Worker) fetchAndHandle(ctx context.Context, leader int32, wait time.Dur
 	}
 	if err != nil {
 		return err
+	}
+	return w.explainDamage(fetchErr)
+}
+
+// explainDamage turns a partition's CORRUPT_MESSAGE into an error that ends the worker. It returns other errors unchanged.
+func (w *Worker) explainDamage(fetchErr error) error {
+	failed, isOfPartition := errors.AsType[*shareFetchError](fetchErr)
+	needsMore := !w.hasHandledMax() // other partitions may just have provided the last records
+	if isOfPartition && errors.Is(failed, kerr.CorruptMessage) && needsMore {
+		return damageError(w.names[failed.topicID], failed.partition, unknownOffset)
 	}
 	return fetchErr
 }
