@@ -73,17 +73,21 @@ func (cl *Client) BootstrapFirst() admin.BootstrapFirst {
 	return admin.BootstrapFirst{Client: cl.Client}
 }
 
+// errKeepsLoading marks an error whose text says what to do about a coordinator that is loading.
+var errKeepsLoading = errors.New("a coordinator keeps loading")
+
 // Explain adds the probable cause to the error of a request. It looks for three causes:
 //   - The brokers have lost ZooKeeper.
 //   - A broker cannot be reached. The error names its address, which the cluster has given and the user may never have seen.
 //   - Partitions "wait": they serve no clients until their replicas have compared their logs.
 //
 // Explain looks for waiting partitions only if no broker has lost ZooKeeper. It names them in place of an unreachable broker.
+// If nothing explains a coordinator that is loading, it points to "gracchus doctor".
 func (cl *Client) Explain(err error) error {
 	if err == nil || errors.Is(err, context.Canceled) || records.IsLocal(err) {
 		return err // no request has failed
 	}
-	if errors.As(err, new(*dialer.ConnectError)) || errors.Is(err, errWaits) {
+	if errors.As(err, new(*dialer.ConnectError)) || isOneOf(err, errWaits, errKeepsLoading) {
 		return err // it is explained already
 	}
 	explained := cl.addConnectionCause(err) // err itself, unless it has one of the first two causes
@@ -94,6 +98,10 @@ func (cl *Client) Explain(err error) error {
 		// The text leaves out an unreachable broker, so it begins with the plain err. errors.As still finds both causes.
 		text := fmt.Sprintf("%v; the cause may be %s", err, waits)
 		return &explain.Error{Text: text, Err: errors.Join(explained, errWaits)}
+	}
+	if errors.Is(err, kerr.CoordinatorLoadInProgress) {
+		text := fmt.Sprintf("%v; if that lasts, `gracchus doctor` looks for the cause, such as a damaged log", explained)
+		return &explain.Error{Text: text, Err: errors.Join(explained, errKeepsLoading)}
 	}
 	return explained
 }

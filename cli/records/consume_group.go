@@ -27,6 +27,9 @@ func consumeGroup(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f c
 	if err := checkTopics(cmd, c, topics); err != nil {
 		return err
 	}
+	if err := awaitCoordinator(cmd, c, f.group); err != nil {
+		return err
+	}
 	opts := records.ReaderOptions()
 	if f.brokerAssigns() { // the consumer protocol of KIP-848
 		check := func(ctx context.Context, cl connect.Cluster) error {
@@ -85,6 +88,17 @@ func consumeGroup(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f c
 		return explain.For(err, "", "topic %s", strings.Join(topics, ", "))
 	}
 	return cl.Explain(err)
+}
+
+// awaitCoordinator fails if a group has no working coordinator within --timeout. kgo would repeat the join for a whole session timeout.
+func awaitCoordinator(cmd *cobra.Command, c *connect.Flags, name string) error {
+	return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+		_, err := admin.GroupState(ctx, cl.Client.Client, name)
+		if errors.Is(err, kerr.CoordinatorLoadInProgress) || errors.Is(err, kerr.CoordinatorNotAvailable) {
+			return err
+		}
+		return nil // the group may be new, and the join reports all other errors
+	})
 }
 
 // pollErrors passes kgo's errors to fail, until ctx ends. A poll returns no records here, because kgo fetches nothing itself.
