@@ -378,7 +378,7 @@ func TestSkipOutlastsTheTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		orders := slowSkip(t)
 		began := time.Now()
-		wantParts(t, succeedLine(t, "", orders.skipLine()+" --yes --timeout 2s").out, "orders-0 has lost the offsets 4 to 4")
+		wantParts(t, succeedLine(t, "", orders.skipLine()+" --yes --timeout 2s").out, "orders-0 has lost the offset 4")
 		if took := time.Since(began); took <= 2*time.Second {
 			t.Errorf("the skip has taken only %v", took)
 		}

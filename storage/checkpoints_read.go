@@ -18,7 +18,7 @@ var errOlderCheckpoint = errors.New("it is an older version than the other check
 // withoutEntries tells the operator what a log does without its entry in each file.
 var withoutEntries = [checkpointKinds]string{
 	recoveryPoints: "After a crash, a log without an entry is recovered from its beginning.",
-	logStarts:      "A log without an entry gets its start offset from the other replicas.",
+	logStarts:      "A log without an entry gets its start offset from the other replicas. If it has none and was trimmed, trim it again.",
 	highWatermarks: "Replication restores the high watermark of a log without an entry.",
 	cleanerOffsets: "A log without an entry is compacted again from its start.",
 }

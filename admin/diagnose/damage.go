@@ -36,6 +36,9 @@ func damagedFiles(broker int32, all []replicastatus.Damage, now time.Time) []Pro
 				Do: "See them with `gracchus cluster damage`. Restore the records from a copy of the disk, " +
 					"or give them up with `gracchus cluster skip-damage TOPIC --partition NUMBER`."}
 		}
+		if replicastatus.MayLackEnded(all) {
+			parts = "at least " + parts
+		}
 		return Problem{Level: Warning, Check: CheckEndedDamage,
 			What: fmt.Sprintf("Broker %d had %s in the last 3 days. %s", broker, parts, endingOf(state)),
 			Do: "Look for errors of the disk in the kernel's log and with `smartctl`. " +
@@ -50,15 +53,13 @@ func endingOf(state replicastatus.DamageState) string {
 	case replicastatus.DamageRemoved:
 		return "Retention or a truncation has removed the damage."
 	}
-	return "The damage is repaired."
+	// A log that was set back counts as repaired, although it may still wait for other replicas.
+	return "It has repaired the damage, or has stopped trusting the content."
 }
 
 // damageName returns a text such as "orders-0 (offsets 60 to 99 in /data/orders-0/00000000000000000000.log: wrong checksum)".
 func damageName(d replicastatus.Damage) string {
-	facts := d.Reason
-	if d.Detail != "" {
-		facts += "; " + strings.TrimSuffix(d.Detail, ".")
-	}
+	facts := strings.TrimSuffix(d.Remarks(), ".")
 	if d.Topic == "" {
 		return fmt.Sprintf("%s (%s)", d.File, facts)
 	}

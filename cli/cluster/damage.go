@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
@@ -152,28 +153,42 @@ func (l ListedDamage) print(cmd *cobra.Command) error {
 	table.Whole = table.Header // a shortened path or reason would be useless, so long lines wrap
 	unlisted := l.Open
 	for _, d := range l.Damage {
-		partition, remarks := "", d.Reason
+		partition := ""
 		if d.Topic != "" {
 			partition = strconv.Itoa(int(d.Partition))
-		}
-		if d.Detail != "" {
-			remarks += "; " + d.Detail
 		}
 		if !d.source.State.Ended() {
 			unlisted--
 		}
-		table.Add(d.Broker, d.Topic, partition, d.source.Offsets(), d.State, d.Found.Format(time.RFC3339), d.File, remarks)
+		table.Add(d.Broker, d.Topic, partition, d.source.Offsets(), d.State, d.Found.Format(time.RFC3339), d.File, d.source.Remarks())
 	}
 	if err := table.Print(); err != nil {
 		return err
 	}
-	isUnrepairable := func(d listedDamage) bool { return d.source.State == replicastatus.DamageUnrepairable }
-	if at := slices.IndexFunc(l.Damage, isUnrepairable); at >= 0 {
-		command := replicastatus.SkipCommand(l.Damage[at].Topic, l.Damage[at].Partition)
-		output.Warn(cmd.ErrOrStderr(), "consumers stop at unrepairable records; to give them up, run "+command)
+	if hint := l.skipHint(); hint != "" {
+		output.Warn(cmd.ErrOrStderr(), hint)
 	}
 	if unlisted > 0 {
 		output.Warn(cmd.ErrOrStderr(), fmt.Sprintf("the list leaves out %s more; name a topic to see fewer", text.Thousands(unlisted)))
 	}
 	return nil
+}
+
+// skipHint says how to give up the unrepairable records. It is "" if there are none.
+func (l ListedDamage) skipHint() string {
+	var commands []string
+	for _, d := range l.Damage {
+		if d.source.State == replicastatus.DamageUnrepairable {
+			commands = append(commands, replicastatus.SkipCommand(d.Topic, d.Partition))
+		}
+	}
+	commands = lists.Distinct(commands) // one for each partition
+	switch len(commands) {
+	case 0:
+		return ""
+	case 1:
+		return "consumers stop at unrepairable records; to give them up, run " + commands[0]
+	}
+	return fmt.Sprintf("consumers stop at unrepairable records in %s; to give them up, run a command for each, such as %s",
+		text.Count(len(commands), "partition"), commands[0])
 }

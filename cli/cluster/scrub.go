@@ -95,6 +95,8 @@ type Scrubs struct {
 	Directories []scrubbedDirectory `json:"directories"`
 	Topics      []scrubbedTopic     `json:"topics"`
 	ListedDamage
+
+	mayLackEnded bool // a broker may have forgotten damage that has ended
 }
 
 type scrubbedDirectory struct {
@@ -127,6 +129,9 @@ func newScrubs(s *admin.DamageSurvey, withDirectories bool) Scrubs {
 		ListedDamage: ListedDamage{Damage: damageOf(s), Open: s.Open(), Unchecked: uncheckedOf(s, (*admin.BrokerDamage).Unchecked)},
 	}
 	for _, b := range s.Brokers {
+		if replicastatus.MayLackEnded(b.Report.Damage) {
+			shown.mayLackEnded = true
+		}
 		for _, scrub := range b.Report.Scrubs {
 			one := scrubbedTopic{
 				Broker: b.ID, Directory: scrub.Directory, Topic: scrub.Topic,
@@ -211,16 +216,24 @@ func (r scrubRun) printHints(s Scrubs) {
 		fmt.Fprintln(out, "No damage is known.")
 	}
 	if len(s.Damage) > 0 {
-		ended := 0
-		for _, d := range s.Damage {
-			if d.source.State.Ended() {
-				ended++
-			}
-		}
-		fmt.Fprintf(out, "Damaged parts of files: %s open, %s ended in the last 30 days.\n", text.Thousands(s.Open), text.Thousands(ended))
+		fmt.Fprintf(out, "Damaged parts of files: %s open, %s ended in the last 30 days.\n", text.Thousands(s.Open), s.countEnded())
 		next = append(next, strings.Join(append([]string{"gracchus cluster damage"}, r.args...), " "))
 	}
 	if len(next) > 0 {
 		r.flags.PrintNext(out, next...)
 	}
+}
+
+// countEnded says how much damage has ended.
+func (s Scrubs) countEnded() string {
+	ended := 0
+	for _, d := range s.Damage {
+		if d.source.State.Ended() {
+			ended++
+		}
+	}
+	if s.mayLackEnded {
+		return "at least " + text.Thousands(ended)
+	}
+	return text.Thousands(ended)
 }

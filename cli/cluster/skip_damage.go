@@ -35,7 +35,7 @@ The leader goes on if the command ends early. "cluster losses" then has the resu
 		Args:              cmdline.Exactly(1, "a topic"),
 		ValidArgsFunction: c.CompleteTopics(1),
 	}))
-	cmd.Flags().Int32Var(&partition, "partition", 0, "the `NUMBER` of the partition")
+	cmd.Flags().Int32VarP(&partition, "partition", "p", 0, "the `NUMBER` of the partition")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := protocol.ValidateTopicName(args[0]); err != nil {
 			return exit.With(exit.Usage, err)
@@ -116,11 +116,18 @@ func printSkipped(cmd *cobra.Command, c *connect.Flags, tp protocol.TopicPartiti
 			return output.Write(cmd.OutOrStdout(), fmt.Sprintf("%v has lost nothing: the damage has ended otherwise\n", tp))
 		}
 		for _, l := range losses {
-			if err := output.Write(cmd.OutOrStdout(), fmt.Sprintf("%v has lost the offsets %s\n", tp, l.Offsets())); err != nil {
+			if err := output.Write(cmd.OutOrStdout(), fmt.Sprintf("%v has lost %s\n", tp, lostOffsets(l))); err != nil {
 				return err
 			}
 		}
 		c.PrintNext(cmd.ErrOrStderr(), lossesCommandLine(report.LossQuery{Topic: tp.Topic, Partition: &tp.Partition}))
 		return nil
 	})
+}
+
+func lostOffsets(l replicastatus.Loss) string {
+	if l.To == l.From+1 {
+		return fmt.Sprintf("the offset %d", l.From)
+	}
+	return "the offsets " + l.Offsets()
 }

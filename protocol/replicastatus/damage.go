@@ -17,6 +17,12 @@ type Damage struct {
 	Detail string `json:"detail,omitempty"`
 }
 
+// DamageMemory is how many damages a log directory remembers.
+const DamageMemory = 200
+
+// MayLackEnded reports whether a broker that lists this damage may have forgotten some that has ended.
+func MayLackEnded(listed []Damage) bool { return len(listed) >= DamageMemory }
+
 // DamageState says what has become of a Damage. The values are stored, so they must not change.
 type DamageState string
 

@@ -65,7 +65,7 @@ func parseHeader(b []byte) (h header, complete bool, err error) {
 		return h, true, fmt.Errorf("message format %d: %w", h.magic, kerr.CorruptMessage)
 	}
 	if h.size < least {
-		return h, true, fmt.Errorf("size %d: %w", h.size, kerr.CorruptMessage)
+		return h, true, fmt.Errorf("the length %d is too small for a batch: %w", h.size-record.LogOverhead, kerr.CorruptMessage)
 	}
 	needed := legacyHeader
 	if h.magic == 2 {
