@@ -80,6 +80,7 @@ type parts struct {
 	clusterID    string
 	registration *zookeeper.Registration
 	features     *zookeeper.Features
+	generations  *zookeeper.Generations   // nil if the broker is alone
 	dirFailures  *zookeeper.DirFailures   // tells the controller of failed log directories
 	exposure     *zookeeper.ExposureCheck // warns if everybody can change the data in ZooKeeper
 	configs      *configs.Applier
@@ -176,6 +177,7 @@ func (p *parts) phases() []lifecycle.Phase {
 		{Name: "ACLs", Start: p.startAuthorizer, Stop: lifecycle.StopOf(&p.authorizer)},
 		{Name: "check of ZooKeeper's security", Start: p.checkExposure, Stop: lifecycle.StopOf(&p.exposure)},
 		{Name: "reports of losses", Start: p.startLosses, Stop: lifecycle.StopOf(&p.lossCounter)},
+		{Name: "stored generations", Start: p.openGenerations},
 		{Name: "logs", Start: p.loadLogs, State: health.Recovering},
 		{Name: "failures of directories", Start: p.startDirFailureNotices, Stop: lifecycle.StopOf(&p.dirFailures)},
 		{Name: "listeners", Start: p.bindListeners, Stop: p.listeners.Close},
@@ -200,6 +202,7 @@ func (p *parts) phases() []lifecycle.Phase {
 		// the transaction coordinator on another broker writes them when it takes over.
 		{Name: "coordination", Start: lifecycle.StartOf(&p.coordinators), Stop: lifecycle.StopOf(&p.coordinators)},
 		{Name: "registration", Start: p.register, Stop: lifecycle.StopOf(&p.registration)},
+		{Name: "new generations", Start: p.startGenerations, Stop: lifecycle.StopOf(&p.generations)},
 		{Name: "controller elections", Start: lifecycle.StartOf(&p.controller), Stop: lifecycle.StopOf(&p.controller)},
 		{Name: "changes of listeners", Start: p.followListeners, Drain: p.listeners.StopFollowing},
 		{Name: "allocation of producer ids", Start: lifecycle.StartOf(&p.producerIDs), Stop: lifecycle.StopOf(&p.producerIDs)},

@@ -21,7 +21,7 @@ import (
 func TestSetBack(t *testing.T) {
 	scripts := map[string]func(c *lostDisks){
 		"a replica has copied the short log": func(c *lostDisks) {
-			c.setBackTo100(c.kill)
+			c.setBackUnnoticed()
 			c.wipe(c.Nodes[2], "/a")
 			c.startInOrder(1, 3)
 			c.awaitISRWithout(2)
@@ -29,7 +29,7 @@ func TestSetBack(t *testing.T) {
 			c.awaitLeader(2)
 		},
 		"the offsets that the short leader has handed out are skipped": func(c *lostDisks) {
-			c.setBackTo100(c.kill)
+			c.setBackUnnoticed()
 			c.startInOrder(1)
 			c.awaitLeader(1)
 			c.writeWithAcks1(1, 600)
@@ -41,7 +41,7 @@ func TestSetBack(t *testing.T) {
 			}
 		},
 		"the short log leads after a gap if all others are lost": func(c *lostDisks) {
-			c.setBackTo100(c.kill)
+			c.setBackUnnoticed()
 			c.wipe(c.Nodes[1], "/a")
 			c.startInOrder(1)
 			c.awaitLeader(1)
@@ -63,7 +63,7 @@ func TestSetBack(t *testing.T) {
 		},
 		"a leader that has committed other records overrules": func(c *lostDisks) {
 			c.setMinInSync(1)
-			c.setBackTo100(c.kill)
+			c.setBackUnnoticed()
 			c.startInOrder(1)
 			c.awaitLeader(1)
 			c.acknowledged = c.acknowledged[:100]
@@ -85,20 +85,37 @@ func TestSetBack(t *testing.T) {
 			c.awaitAside(2, 5, 9)
 		},
 	}
+	for name, end := range map[string]func(*lostDisks, *simulator.Node){"clean stop": (*lostDisks).stop, "crash": (*lostDisks).kill} {
+		scripts["the generation shows a copy of a running broker after its "+name] = func(c *lostDisks) {
+			c.writeUpTo(1, 100)
+			time.Sleep(10 * time.Second) // for the checkpoints
+			copied := map[string][]byte{}
+			c.copyFiles(c.Nodes[0], "/a", copied)
+			c.writeUpTo(1, 500)
+			if name == "crash" {
+				time.Sleep(time.Minute)
+			}
+			c.stopInOrder(3, 2)
+			end(c, c.Nodes[0])
+			c.putBack(copied)
+			c.startInOrder(1)
+			c.awaitOutdated(2, 3)
+		}
+	}
 	for _, minInSync := range []int{1, 2} {
-		scripts[fmt.Sprint("the marker shows it, min.insync.replicas=", minInSync)] = func(c *lostDisks) {
+		scripts[fmt.Sprint("the generation shows it, min.insync.replicas=", minInSync)] = func(c *lostDisks) {
 			c.setMinInSync(minInSync)
 			c.setBackTo100(c.stop)
 			c.startInOrder(1)
 			c.awaitOutdated(2, 3)
-			c.kill(c.Nodes[0]) // the marker is gone now
+			c.kill(c.Nodes[0]) // the directory has a new generation now
 			c.startInOrder(1)
 			time.Sleep(2 * waitLimit)
 			c.awaitOutdated(2, 3)
 		}
 		scripts[fmt.Sprint("only a follower can notice it, min.insync.replicas=", minInSync)] = func(c *lostDisks) {
 			c.setMinInSync(minInSync)
-			c.setBackTo100(c.kill)
+			c.setBackUnnoticed()
 			c.startInOrder(1)
 			c.awaitLeader(1)
 			c.startInOrder(3)
@@ -126,6 +143,18 @@ func (c *lostDisks) setBackTo100(end func(*simulator.Node)) {
 	c.writeUpTo(int32(leader+1), 500)
 	time.Sleep(time.Second) // the followers learn the high watermark
 	c.stopInOrder(3, 2, 1)
+	c.putBack(copied)
+}
+
+// setBackUnnoticed is setBackTo100 with a copy that has no generation, so that the start shows nothing.
+func (c *lostDisks) setBackUnnoticed() {
+	c.setBackTo100(c.kill)
+	c.must(c.Nodes[0].Disk.Remove("/a/gracchus-generation"))
+}
+
+// putBack replaces the log directory of broker 1.
+func (c *lostDisks) putBack(copied map[string][]byte) {
+	first := c.Nodes[0]
 	c.must(first.Disk.RemoveAll("/a"))
 	for name, data := range copied {
 		c.must(first.Disk.MkdirAll(path.Dir(name), 0o755))

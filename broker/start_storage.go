@@ -63,14 +63,6 @@ func (p *parts) startLosses(ctx context.Context) error {
 func (p *parts) loadLogs(ctx context.Context) error {
 	p.health.SetLoading(p.store) // lets the health monitor report the progress
 	defer p.health.SetLoading(nil)
-	registrations := storage.Registrations{Current: p.registration.LastEpoch}
-	if p.store.Directories.NameBrokerEpoch() { // other starts need not wait for ZooKeeper
-		var err error
-		if registrations.Last, err = p.zk.Cluster.LastAdmission(ctx, p.id); err != nil {
-			return err
-		}
-	}
-	p.store.TrackRegistrations(registrations)
 	if err := p.configs.LoadLogs(ctx); err != nil {
 		return err
 	}

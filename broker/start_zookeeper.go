@@ -46,6 +46,11 @@ func (p *parts) startSession(ctx context.Context) error {
 	return nil
 }
 
+// isAlone reports whether the broker has an embedded ZooKeeper that does not listen on the network, so that no other broker can join.
+func (p *parts) isAlone() bool {
+	return p.cfg.ZooKeeper.Embedded && p.cfg.ZooKeeper.EmbeddedListen == ""
+}
+
 // identify determines the broker id and the cluster id, and writes them to the log directories.
 //
 // It also opens p.review, which matters after the metadata was restored from a backup. That metadata can be older than the logs,
@@ -58,12 +63,10 @@ func (p *parts) identify(ctx context.Context) error {
 	p.id = identity.BrokerID
 	p.clusterID = identity.ClusterID
 	p.settings.SetBrokerID(p.id)
-	// No other broker can reach an embedded ZooKeeper that does not listen on the network.
-	alone := p.cfg.ZooKeeper.Embedded && p.cfg.ZooKeeper.EmbeddedListen == ""
 	dirsAreNew := p.store.Directories.Meta().ClusterID == "" // p.store.Identify, below, writes the cluster id to new directories
 	// If this broker lacks an expected log, the review concludes that the partition may have moved to another broker since the backup.
 	// That conclusion would be wrong if there is no other broker, or if the directories are new and so have no logs at all.
-	expectLogs := !alone && !dirsAreNew
+	expectLogs := !p.isAlone() && !dirsAreNew
 	p.review, err = review.Open(ctx, review.Config{
 		BrokerID:    p.id,
 		ExpectLogs:  expectLogs,
@@ -115,6 +118,21 @@ func (p *parts) startConfigs(ctx context.Context) (err error) {
 func (p *parts) startFeatures(ctx context.Context) error {
 	p.features = zookeeper.NewFeatures(p.zkConnection, p.id)
 	return p.features.Start(ctx)
+}
+
+// openGenerations prepares the check for log directories that were set back. A broker that is alone has its ZooKeeper in them.
+func (p *parts) openGenerations(ctx context.Context) (err error) {
+	if !p.isAlone() {
+		p.generations, err = zookeeper.OpenGenerations(ctx, p.zk.Brokers, p.id, p.store, p.logger)
+	}
+	return err
+}
+
+func (p *parts) startGenerations(context.Context) error {
+	if p.generations != nil {
+		p.generations.Start()
+	}
+	return nil
 }
 
 // register adds this broker to the cluster.

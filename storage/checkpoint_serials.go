@@ -30,3 +30,10 @@ func (s checkpointSerials) merge(other checkpointSerials) checkpointSerials {
 func (s checkpointSerials) seal(file []byte) []byte {
 	return appendTrailer(file[:len(file)-len("\n")], s[:]...)
 }
+
+// serialOf returns the serial of a file's durable version. It waits for a running write.
+func (c *checkpoints) serialOf(kind checkpointKind) uint32 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.serials[kind]
+}

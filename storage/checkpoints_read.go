@@ -53,6 +53,7 @@ func (c *checkpoints) load() (offsets *checkpointOffsets, needsRecovery bool, er
 				fmt.Sprintf("The file is written anew, with %d of its entries. %s", len(file.offsets), withoutEntries[kind]))
 		}
 		lacksChecksum := len(file.offsets) > 0 && !file.hasChecksum()
+		c.wasDamaged[kind] = file.damage != nil
 		c.mustRewrite[kind] = file.damage != nil || lacksChecksum
 		c.stale[kind] = map[protocol.TopicPartition]struct{}{}
 		for tp := range file.offsets {

@@ -47,7 +47,7 @@ type directory struct {
 
 	// These fields serve the start and the stop of the store, and the placement of partitions.
 	lastStopClean  bool         // the clean-shutdown marker existed at the start
-	age            directoryAge // whether the directory was set back to an older state
+	lacksEnds      bool         // the stop was clean, but its recovery points are damaged, so nothing shows where the logs ended
 	sameBoot       bool         // the host has not rebooted since the last start
 	loaded         atomic.Bool  // every log has been opened
 	tainted        atomic.Bool  // a log could not be opened or closed, so no clean-shutdown marker may be written
@@ -63,6 +63,7 @@ type directory struct {
 	changes     changes // which logs have changed, so that periodic work can skip idle ones
 	checkpoints checkpoints
 	limits      offsetLimits
+	generation  generation
 	doubtsFile  doubtsFile // stores the "doubts": which logs may have lost records, for example in a power failure
 	removals    removals   // deleted partitions whose files still exist
 	aside       asideFiles // files in which the committed records that truncations have removed are saved for the operator

@@ -8,7 +8,7 @@
 //	gracchus-meta-copy                a copy of that file, from which it is repaired
 //	.lock                             locked while a broker uses the directory
 //	.kafka_cleanshutdown              exists only after a clean stop
-//	gracchus-set-back                 that file for a moment, if it shows that the directory is an old copy
+//	gracchus-generation               shows that the directory is an old copy, see [Generations]
 //	recovery-point-offset-checkpoint  per log: everything below this offset is durable
 //	log-start-offset-checkpoint       per log: the log start offset, if DeleteRecords moved it
 //	replication-offset-checkpoint     per log: the offset below which its records are known to be committed

@@ -176,7 +176,7 @@ func (d *Doubts) save(dir *directory) error {
 		d.mu.Unlock()
 		return nil
 	}
-	content := fileContent{logs: map[protocol.TopicPartition]Evidence{}, directories: len(d.dirs), offline: d.dirs.offlinePaths()}
+	content := fileContent{logs: map[protocol.TopicPartition]Evidence{}, directories: len(d.dirs)}
 	if d.keepsTraces {
 		content.mayLackDisk = d.missing.mayLackDisk
 		for tp := range d.missing.limits {
@@ -190,9 +190,6 @@ func (d *Doubts) save(dir *directory) error {
 	}
 	file.contentIsKnown = true
 	file.savedChangeCount.Store(changeCount)
-	if err := dir.removeOldMarker(); err != nil { // the file has all that it has shown
-		return fmt.Errorf("remove %s: %w", oldMarkerFile, storageError(err))
-	}
 	return nil
 }
 

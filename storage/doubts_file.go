@@ -40,8 +40,6 @@ type savedDoubts struct {
 	Directories int `json:"directories,omitempty"`
 	// MayLackDisk means that any log may be missing without a trace; see Doubts.keepsTraces.
 	MayLackDisk bool `json:"may_lack_disk,omitempty"`
-	// Offline has the paths of the log directories that were offline. That explains an old marker there; see findSetBack.
-	Offline []string `json:"offline,omitempty"`
 }
 
 const doubtsFileVersion = 1
@@ -78,7 +76,6 @@ type fileContent struct {
 	// showsRebootWithoutLimits means that the file is from before format 15, which began the offset limits, and from another boot.
 	showsRebootWithoutLimits bool
 	mayLackDisk              bool
-	offline                  []string // the paths of the log directories that are offline
 }
 
 // read returns the content of the file. A missing file has no doubts. read also initializes f. directories is the number of the
@@ -105,8 +102,7 @@ func (f *doubtsFile) read(dir *directory, fileID func(string) (string, error), d
 	sameLock := saved.Lock == f.ownLockID
 	// A process starts without doubts. If the file has none either, and says the same about the directory, it need not be written
 	// until a doubt arises.
-	f.contentIsKnown = sameLock && len(logs) == 0 && saved.Format == storedFormat && saved.Directories == directories &&
-		len(saved.Offline) == 0
+	f.contentIsKnown = sameLock && len(logs) == 0 && saved.Format == storedFormat && saved.Directories == directories
 	sameBoot := sameLock && f.ownLockID != "" // two unknown ids prove nothing
 	if !hasTrailer(data) {                    // the next write adds the checksum
 		f.contentIsKnown = false
@@ -114,7 +110,7 @@ func (f *doubtsFile) read(dir *directory, fileID func(string) (string, error), d
 	otherBoot := !sameLock && f.ownLockID != "" && saved.Lock != ""
 	return fileContent{
 		logs: logs, sameBoot: sameBoot, directories: saved.Directories, mayLackDisk: saved.MayLackDisk,
-		showsRebootWithoutLimits: otherBoot && saved.Directories == 0, offline: saved.Offline,
+		showsRebootWithoutLimits: otherBoot && saved.Directories == 0,
 	}, nil
 }
 
@@ -168,7 +164,7 @@ func (f *doubtsFile) write(dir *directory, content fileContent) error {
 	saved := savedDoubts{
 		Version: doubtsFileVersion, Format: storedFormat, Lock: f.ownLockID, Directories: content.directories, MayLackDisk: content.mayLackDisk,
 		Rebooted: map[string][]int32{}, Short: map[string][]int32{}, Missing: map[string][]int32{},
-		Outdated: map[string][]int32{}, Limits: map[string]map[int32]int64{}, Offline: content.offline,
+		Outdated: map[string][]int32{}, Limits: map[string]map[int32]int64{},
 	}
 	byDoubt := saved.byDoubt()
 	for tp, e := range content.logs {

@@ -27,7 +27,6 @@ func (s *Store) loadDoubts(l *loader) {
 func (d *Doubts) load(l *loader, fileID func(path string) (string, error)) {
 	mayHaveLostWrites := map[*directory]bool{}
 	saved := map[protocol.TopicPartition]Evidence{}
-	var wereOffline []string
 	for dir := range d.dirs.online() {
 		file, err := dir.doubtsFile.read(dir, fileID, len(d.dirs))
 		if errors.Is(err, errDoubtsFile) {
@@ -39,7 +38,7 @@ func (d *Doubts) load(l *loader, fileID func(path string) (string, error)) {
 		// Unsynced records can be lost only if the host has rebooted without a clean stop of the broker. If only the process has
 		// died, the kernel still has all that was written.
 		uncleanReboot := !dir.lastStopClean && !file.sameBoot
-		mayHaveLostWrites[dir] = uncleanReboot || err != nil // without a readable file, assume the worst
+		mayHaveLostWrites[dir] = uncleanReboot || err != nil || dir.lacksEnds // without readable files, assume the worst
 		if uncleanReboot && file.showsRebootWithoutLimits {
 			l.limits[dir] = savedLimits{areUnknown: true}
 		}
@@ -47,11 +46,7 @@ func (d *Doubts) load(l *loader, fileID func(path string) (string, error)) {
 			saved[tp] = saved[tp].merge(e)
 		}
 		d.missing.noteDirectory(l, dir, uncleanReboot, file.directories > len(d.dirs) || file.mayLackDisk)
-		wereOffline = append(wereOffline, file.offline...)
-	}
-	d.dirs.findSetBack(wereOffline)
-	for _, dir := range d.dirs {
-		d.missing.mayLackDisk = d.missing.mayLackDisk || dir.age.isSetBack // it may have got any log since
+		d.missing.mayLackDisk = d.missing.mayLackDisk || dir.generation.isSetBack // it may have got any log since
 	}
 	// Only the open logs get their saved doubts back. The logs of an offline directory are not open, so the next save drops their
 	// doubts from the files of the online directories. The offline directory's file is not rewritten, and keeps them.
@@ -63,14 +58,11 @@ func (d *Doubts) load(l *loader, fileID func(path string) (string, error)) {
 		d.keepsTraces = true
 		d.changeCount++
 	}
-	if d.dirs.anyOffline() { // the files must name it
-		d.changeCount++
-	}
 }
 
 // examine adds what this start shows about a log to the evidence of earlier starts.
 func (l *loader) examine(pl *partitionLog, earlier Evidence, mayHaveLostWrites bool) Evidence {
-	if pl.dir.age.isSetBack {
+	if pl.dir.generation.isSetBack {
 		return earlier.merge(outdated)
 	}
 	checkpointed := max(l.checkpointedEnd(pl.dir, pl.tp), pl.log.LostBelow())

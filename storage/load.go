@@ -49,6 +49,7 @@ func (s *Store) Load(ctx context.Context, topicConfig func(topic string) *config
 	if err != nil {
 		return err
 	}
+	s.Generations.load()
 	s.loadDoubts(l)
 	s.Mover.continueMoves() // resumes interrupted moves of partitions between log directories
 	for d := range s.Directories.online() {

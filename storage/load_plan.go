@@ -51,6 +51,7 @@ func (d *directory) beginLoading() (*checkpointOffsets, error) {
 	}
 	d.lastStopClean = clean
 	offsets, needsRecovery, err := d.checkpoints.load()
+	d.lacksEnds = clean && d.checkpoints.wasDamaged[recoveryPoints]
 	if needsRecovery {
 		d.lastStopClean = false
 	}

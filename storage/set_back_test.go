@@ -3,7 +3,7 @@ package storage
 import (
 	"encoding/json"
 	"errors"
-	"io/fs"
+	"maps"
 	"slices"
 	"testing"
 
@@ -14,88 +14,87 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
-// notRegistered is the broker epoch of a process that has certainly not registered.
-const notRegistered = 0
-
-// openedAfterRegistration opens a Store whose broker has last registered with the epoch last. This process gets the epoch current.
-func openedAfterRegistration(t *testing.T, fsys vfs.FS, last, current int64, dirs ...string) *Store {
+// openedExpecting opens a Store whose ZooKeeper has these generations.
+func openedExpecting(t *testing.T, fsys vfs.FS, stored map[string]int64, dirs ...string) *Store {
 	t.Helper()
 	sameBoot := func(path string) (string, error) { return path, nil }
 	s, err := Open(Config{Storage: config.Storage{Dirs: dirs}, FileID: sameBoot}, fsys, commitlog.NewFileCache(50), nil)
 	must(t, err)
 	must(t, s.Identify(1, "c"))
-	s.TrackRegistrations(Registrations{Last: last, Current: func() (int64, bool) { return current, current != notRegistered }})
+	s.Generations.Expect(stored)
 	return s
 }
 
-func loadedAfterRegistration(t *testing.T, fsys vfs.FS, last, current int64, dirs ...string) *Store {
+func loadedExpecting(t *testing.T, fsys vfs.FS, stored map[string]int64, dirs ...string) *Store {
 	t.Helper()
-	s := openedAfterRegistration(t, fsys, last, current, dirs...)
+	s := openedExpecting(t, fsys, stored, dirs...)
 	must(t, load(s))
 	return s
 }
 
-// stoppedInEpoch10 returns a disk after a clean stop. Directory number i has the log t-i.
-func stoppedInEpoch10(t *testing.T, dirs ...string) *vfstest.Mem {
+// stoppedInGeneration2 returns a disk after a clean stop, with both generations that it has had. Directory number i has the log t-i.
+// older has the file of the first directory in generation 1.
+func stoppedInGeneration2(t *testing.T, dirs ...string) (mem *vfstest.Mem, first, second map[string]int64, older []byte) {
 	t.Helper()
-	mem := vfstest.NewMem()
-	s := loadedAfterRegistration(t, mem, 0, 10, dirs...)
+	mem = vfstest.NewMem()
+	s := loadedExpecting(t, mem, nil, dirs...)
+	first = s.Generations.Advance(t.Context(), false)
+	older = []byte(get(t, mem, dirs[0]+"/"+generationFile))
 	for i := range dirs {
 		fill(t, mustCreate(t, s, tp("t", int32(i))), 3)
 	}
 	s.Doubts.AllMissingNoted()
+	second = s.Generations.Advance(t.Context(), false)
 	must(t, s.Stop(t.Context()))
-	return mem
+	return mem, first, second, older
 }
 
-func TestMarkerShowsSetBack(t *testing.T) {
-	for _, c := range []struct {
-		name   string
-		marker string // replaces the marker, unless it is empty
-		last   int64
-		want   replicastatus.Doubt
-	}{
-		{"the last registration", "", 10, replicastatus.NoDoubt},
-		{"no controller has stored the last one", "", 7, replicastatus.NoDoubt},
-		{"ZooKeeper was restored", "", 0, replicastatus.NoDoubt},
-		{"a later registration", "", 11, replicastatus.Outdated},
-		{"Kafka's marker", `{"version":0,"brokerEpoch":-1}`, 11, replicastatus.NoDoubt},
-		{"no epoch", `{"version":0}`, 11, replicastatus.NoDoubt},
-		{"an invalid marker", `{"version":0,"brokerEpoch":1`, 11, replicastatus.NoDoubt},
-	} {
-		mem := stoppedInEpoch10(t, "/a")
-		if c.marker != "" {
-			must(t, vfs.WriteFileAtomic(mem, "/a/"+cleanShutdownFile, []byte(c.marker)))
+func TestGenerationShowsSetBack(t *testing.T) {
+	const path = "/a/" + generationFile
+	for _, name := range []string{"equal", "a crash before ZooKeeper's write", "a restored ZooKeeper", "older", "older and damaged", "missing"} {
+		mem, first, stored, older := stoppedInGeneration2(t, "/a", "/b")
+		want, reports := replicastatus.NoDoubt, 0
+		switch name {
+		case "a crash before ZooKeeper's write":
+			stored = first
+		case "a restored ZooKeeper":
+			stored = nil
+		case "older":
+			must(t, vfs.WriteFileAtomic(mem, path, older))
+			want, reports = replicastatus.Outdated, 1
+		case "older and damaged":
+			older[0] ^= 1
+			must(t, vfs.WriteFileAtomic(mem, path, older))
+			reports = 1
+		case "missing":
+			must(t, mem.Remove(path))
 		}
-		s := loadedAfterRegistration(t, mem, c.last, 20, "/a")
-		wantDoubt(t, s, c.name, c.want)
+		s := loadedExpecting(t, mem, stored, "/a", "/b")
+		wantDoubt(t, s, name, want)
+		if got := s.Doubts.Of(tp("t", 1)); got != replicastatus.NoDoubt {
+			t.Errorf("%s: the other directory has the doubt %v", name, got)
+		}
+		if got := s.Damage.Ended(); len(got) != reports {
+			t.Errorf("%s: the reports are %+v, want %d", name, got, reports)
+		}
+		if got := s.Generations.Advance(t.Context(), false); len(got) != 2 {
+			t.Errorf("%s: two directories have the generations %v", name, got)
+		}
 		must(t, s.Stop(t.Context()))
 	}
 }
 
-func TestMarkerAfterRunWithoutRegistration(t *testing.T) {
-	for current, want := range map[int64]string{
-		notRegistered: `{"version":0,"brokerEpoch":10}`,
-		-1:            `{"version":0,"brokerEpoch":-1}`,
-		20:            `{"version":0,"brokerEpoch":20}`,
-	} {
-		mem := stoppedInEpoch10(t, "/a")
-		must(t, loadedAfterRegistration(t, mem, 10, current, "/a").Stop(t.Context()))
-		if got := get(t, mem, "/a/"+cleanShutdownFile); got != want {
-			t.Errorf("after a run with epoch %d the marker is %s, want %s", current, got, want)
-		}
-	}
-}
-
 func TestSetBackOutlastsCrashes(t *testing.T) {
-	mem := stoppedInEpoch10(t, "/a")
-	s := openedAfterRegistration(t, mem, 11, notRegistered, "/a")
+	mem, _, stored, older := stoppedInGeneration2(t, "/a")
+	must(t, vfs.WriteFileAtomic(mem, "/a/"+generationFile, older))
+	s := openedExpecting(t, mem, stored, "/a")
 	_, err := s.Directories[0].beginLoading()
 	must(t, err)
 	mem = killed(t, s, mem)
-	for _, when := range []string{"a crash before the doubts are saved", "a crash after that"} {
-		s = loadedAfterRegistration(t, mem, 11, 20, "/a")
+	for _, when := range []string{"a crash before the doubts are saved", "a crash after the next generation"} {
+		s = loadedExpecting(t, mem, stored, "/a")
 		wantDoubt(t, s, when, replicastatus.Outdated)
+		stored = s.Generations.Advance(t.Context(), false)
 		mem = killed(t, s, mem)
 	}
 	var saved savedDoubts
@@ -104,59 +103,72 @@ func TestSetBackOutlastsCrashes(t *testing.T) {
 		t.Errorf("an earlier release does not take the log for a short one: %+v", saved)
 	}
 
-	s = loadedAfterRegistration(t, mem, 20, 30, "/a")
+	s = loadedExpecting(t, mem, stored, "/a")
 	s.Doubts.NoteMissing(tp("later", 0))
 	if got, want := s.Doubts.Evidence(tp("later", 0)), (Evidence{Doubt: replicastatus.Missing, Limit: replicastatus.NoLimit}); got != want {
 		t.Errorf("a log that the old copy lacks has %+v, want %+v", got, want)
 	}
 	s.Doubts.Clear(tp("t", 0))
 	must(t, s.Stop(t.Context()))
-	s = loadedAfterRegistration(t, mem, 30, 40, "/a")
+	s = loadedExpecting(t, mem, stored, "/a")
 	wantDoubt(t, s, "after it has caught up", replicastatus.NoDoubt)
 	must(t, s.Stop(t.Context()))
 }
 
-func TestOneOfTwoDirectoriesIsSetBack(t *testing.T) {
-	mem := stoppedInEpoch10(t, "/a", "/b")
-	must(t, vfs.WriteFileAtomic(mem, "/b/"+cleanShutdownFile, []byte(`{"version":0,"brokerEpoch":11}`)))
-	s := loadedAfterRegistration(t, mem, 11, 20, "/a", "/b")
-	wantDoubt(t, s, "the old directory", replicastatus.Outdated)
-	if got := s.Doubts.Of(tp("t", 1)); got != replicastatus.NoDoubt {
-		t.Errorf("the other directory has the doubt %v", got)
-	}
-	must(t, s.Stop(t.Context()))
-}
-
-func TestOfflineDirectoryIsNotSetBack(t *testing.T) {
-	mem := stoppedInEpoch10(t, "/a", "/b")
-	s := openedAfterRegistration(t, mem, 10, 20, "/a", "/b")
+func TestOfflineDirectoryKeepsItsGeneration(t *testing.T) {
+	mem, _, stored, older := stoppedInGeneration2(t, "/a", "/b")
+	s := openedExpecting(t, mem, stored, "/a", "/b")
 	s.Directories[0].fail(errors.New("not mounted"))
 	must(t, load(s))
+	stored = s.Generations.Advance(t.Context(), false)
 	must(t, s.Stop(t.Context()))
-	for _, when := range []string{"the disk is back", "the start after a failed one"} {
-		s = loadedAfterRegistration(t, mem, 20, notRegistered, "/a", "/b")
-		wantDoubt(t, s, when, replicastatus.NoDoubt)
-		must(t, s.Stop(t.Context()))
-	}
-	if _, err := mem.Stat("/a/" + oldMarkerFile); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the old marker is left: %v", err)
-	}
+
+	s = loadedExpecting(t, mem, stored, "/a", "/b")
+	wantDoubt(t, s, "the disk is back", replicastatus.NoDoubt)
+	must(t, s.Stop(t.Context()))
+	must(t, vfs.WriteFileAtomic(mem, "/a/"+generationFile, older))
+	s = loadedExpecting(t, mem, stored, "/a", "/b")
+	wantDoubt(t, s, "an older copy is back", replicastatus.Outdated)
+	must(t, s.Stop(t.Context()))
 }
 
-func TestDirectoryThatKafkaMayHaveLeftOutIsNotSetBack(t *testing.T) {
-	mem := stoppedInEpoch10(t, "/a", "/b")
-	must(t, vfs.WriteFileAtomic(mem, "/b/"+cleanShutdownFile, []byte(`{"version":0,"brokerEpoch":-1}`)))
-	s := loadedAfterRegistration(t, mem, 11, 20, "/a", "/b")
-	wantDoubt(t, s, "after Kafka", replicastatus.NoDoubt)
+func TestIdleDirectoryKeepsItsGeneration(t *testing.T) {
+	mem, _, stored, _ := stoppedInGeneration2(t, "/a")
+	s := loadedExpecting(t, mem, stored, "/a")
+	stored = s.Generations.Advance(t.Context(), false)
+	if next := s.Generations.Advance(t.Context(), true); !maps.Equal(next, stored) {
+		t.Errorf("the generations have changed from %v to %v", stored, next)
+	}
 	must(t, s.Stop(t.Context()))
 }
 
 func TestNoteSetBackIsDurable(t *testing.T) {
-	mem := stoppedInEpoch10(t, "/a")
-	s := loadedAfterRegistration(t, mem, 10, 20, "/a")
+	mem, _, stored, _ := stoppedInGeneration2(t, "/a")
+	s := loadedExpecting(t, mem, stored, "/a")
 	s.NoteSetBack(tp("t", 0), 3, 9, false)
 	must(t, s.Doubts.SaveRaised())
-	s = loadedAfterRegistration(t, killed(t, s, mem), 20, 30, "/a")
+	s = loadedExpecting(t, killed(t, s, mem), stored, "/a")
 	wantDoubt(t, s, "after kill -9", replicastatus.Outdated)
 	must(t, s.Stop(t.Context()))
+}
+
+func TestOlderSegmentAfterCleanStop(t *testing.T) {
+	for _, losesRecoveryPoints := range []bool{false, true} {
+		mem, _, stored, _ := stoppedInGeneration2(t, "/a")
+		must(t, vfs.WriteFileAtomic(mem, "/a/t-0/00000000000000000000.log", nil))
+		want, file := replicastatus.Short, "/a/t-0/00000000000000000000.log"
+		if losesRecoveryPoints {
+			want, file = replicastatus.Rebooted, "/a/"+recoveryPointFile
+			damaged := []byte(get(t, mem, file))
+			damaged[len(damaged)-2] ^= 1
+			must(t, vfs.WriteFileAtomic(mem, file, damaged))
+			must(t, mem.Remove("/a/"+highWatermarkFile))
+		}
+		s := loadedExpecting(t, mem, stored, "/a")
+		wantDoubt(t, s, file, want)
+		if got := s.Damage.Ended(); !slices.ContainsFunc(got, func(d replicastatus.Damage) bool { return d.File == file }) {
+			t.Errorf("no report names %s: %+v", file, got)
+		}
+		must(t, s.Stop(t.Context()))
+	}
 }

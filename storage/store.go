@@ -34,6 +34,7 @@ type Store struct {
 	Mover       Mover       // moves partitions between directories
 	Monitor     Monitor     // handles directories that fail or hang
 	Doubts      Doubts      // knows which logs may have lost records
+	Generations Generations // shows which directories were set back to an older state
 	Damage      Damage      // knows which logs are damaged
 	Scrubber    Scrubber    // looks for damage in the background
 	table       *logTable   // the open logs
@@ -84,6 +85,7 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 	s.opener = logOpener{cfg: &s.cfg, files: files}
 	s.Placement = Placement{dirs: dirs, table: table, preferred: map[protocol.TopicPartition]string{}}
 	s.Doubts = Doubts{dirs: dirs}
+	s.Generations = Generations{dirs: dirs, doubts: &s.Doubts}
 	s.Damage = Damage{dirs: dirs, table: table}
 	s.Scrubber.init(dirs, &s.cfg)
 	for _, d := range dirs {

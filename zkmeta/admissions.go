@@ -42,25 +42,6 @@ func (c *Cluster) Admissions(ctx context.Context, controllerEpoch int32) (Admiss
 	return stored, nil
 }
 
-// LastAdmission returns the broker epoch of a broker's last registration that a controller has stored, or 0 if there is none.
-func (c *Cluster) LastAdmission(ctx context.Context, broker int32) (int64, error) {
-	r, err := c.doOne(ctx, session.Get(AdmissionsPath, nil))
-	if errors.Is(err, session.ErrNoNode) {
-		return 0, nil
-	}
-	if err != nil {
-		return 0, fmt.Errorf("read %s: %w", AdmissionsPath, err)
-	}
-	stored, err := decode(AdmissionsPath, r.Data, readAdmissions)
-	epoch := stored.BrokerEpochs[broker]
-	// A broker epoch is the zxid of a registration, which precedes the write of this znode. A later one was copied from another
-	// ZooKeeper, and cannot be compared with the epochs of this one.
-	if isValid := err == nil && epoch <= r.Stat.Mzxid; !isValid {
-		return 0, nil
-	}
-	return epoch, nil
-}
-
 func readAdmissions(r reader) (a Admissions) {
 	r.version(1, 1)
 	a.ControllerEpoch = field[int32](r, "controller_epoch")

@@ -26,7 +26,7 @@ var topLevelPaths = []string{
 	"/admin", "/brokers", "/cluster", "/config", "/consumers", zkmeta.ControllerPath, zkmeta.ControllerEpochPath, "/delegation_token",
 	zkmeta.FeaturePath, "/isr_change_notification", "/kafka-acl", "/kafka-acl-changes", "/kafka-acl-extended", "/kafka-acl-extended-changes",
 	zkmeta.ProducerIDBlockPath, "/log_dir_event_notification", "/migration", review.Path, zkmeta.RemoteDeletionsPath, zkmeta.LossesPath,
-	zkmeta.AdmissionsPath,
+	zkmeta.AdmissionsPath, zkmeta.GenerationsPath,
 }
 
 // parseTopicPath returns the topic whose own znode has this path.

@@ -58,6 +58,7 @@ func Save(ctx context.Context, zk *session.Client, root string, w io.Writer) (Su
 var transientParents = []string{
 	"/admin", zkmeta.ConfigChangesPath, zkmeta.ISRChangesPath, zkmeta.LogDirEventsPath,
 	"/kafka-acl-changes", "/kafka-acl-extended-changes", "/delegation_token/token_changes", review.Path, zkmeta.RemoteDeletionsPath,
+	zkmeta.GenerationsPath, // the log directories may be restored from copies too
 }
 
 // belongsInBackup reports whether a node still means something after all brokers have stopped. It leaves out ephemeral
@@ -69,7 +70,7 @@ func belongsInBackup(n Node) bool {
 	switch n.Path {
 	case zkmeta.ControllerPath, "/migration": // a migration to KRaft makes the controller's znode persistent
 		return false
-	case review.Path, zkmeta.RemoteDeletionsPath: // unlike the other transient parents, these two are left out themselves too
+	case review.Path, zkmeta.RemoteDeletionsPath, zkmeta.GenerationsPath: // unlike the other transient parents, these are left out too
 		return false
 	case zkmeta.AdmissionsPath: // only the next controller can use it
 		return false

@@ -187,6 +187,7 @@ func (ld *loader) initPartsAtLogEnd() error {
 		l.Compactor.cleaned.Store(notCleaned) // the log has lost a part of what was compacted, so compaction starts over
 	}
 	l.Reader.loadedEnd.Store(end)
+	ld.reportShortLog()
 	if o.HighWatermark > max(end, l.LostBelow()) {
 		l.offsets.lostBelow.Store(o.HighWatermark) // committed records are missing; see Log.LostBelow
 	}

@@ -5,6 +5,9 @@ import (
 	"io/fs"
 	"math"
 	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
 // This file finds the true end of a log whose disk may have lost synced records: those below the recovery point.
@@ -64,6 +67,21 @@ func (ld *loader) emptySegmentsHideLoss(list []*segment, firstEmpty int) (bool, 
 		}
 	}
 	return false, nil
+}
+
+// reportShortLog reports a log that ends below its checkpoints, unless the last stop explains that, or the recovery has reported it.
+func (ld *loader) reportShortLog() {
+	l, o := ld.log, ld.options
+	reached := o.RecoveryPoint
+	if o.lostNothing() {
+		reached = max(reached, o.HighWatermark)
+	}
+	if l.EndOffset() >= reached || l.LostBelow() > 0 {
+		return
+	}
+	d := l.segments.active().missingEnd(l.EndOffset(), reached)
+	d.Found = time.Now()
+	l.reportEnded(*d, replicastatus.DamageRemoved, "the log copies the missing records from other replicas, if they have them")
 }
 
 // isShort reports whether the file of a synced segment ends inside a batch, or before a batch that an index names.

@@ -23,7 +23,6 @@ type Registration struct {
 	logger      *slog.Logger
 
 	epoch       atomic.Int64
-	isUncertain atomic.Bool   // ZooKeeper may have a later registration than that of epoch
 	first       chan struct{} // closed after the first registration
 	registering chan struct{} // a lock that Register holds
 	saved       session.ID    // the session that was saved to disk; guarded by registering
@@ -56,16 +55,6 @@ func NewRegistration(c *Connection) *Registration {
 // controller that name an older epoch.
 func (r *Registration) Epoch() int64 { return r.epoch.Load() }
 
-// LastEpoch returns the broker epoch of the last registration of this process, or −1 if the result of an attempt is unknown.
-// mayExist is false if the process has certainly not registered.
-func (r *Registration) LastEpoch() (epoch int64, mayExist bool) {
-	if r.isUncertain.Load() {
-		return -1, true
-	}
-	epoch = r.epoch.Load()
-	return epoch, epoch != -1
-}
-
 // Registered returns a channel that is closed when the broker has its first epoch.
 func (r *Registration) Registered() <-chan struct{} { return r.first }
 
@@ -77,18 +66,13 @@ func (r *Registration) Register(ctx context.Context, id session.ID) error {
 	defer func() { <-r.registering }()
 	r.saveSession(ctx, id)
 	node := r.node.Load()
-	wasUncertain := r.isUncertain.Swap(true)
 	epoch, err := r.zk.Register(ctx, id, withTimestamp(node))
-	if errors.Is(err, zkmeta.ErrBrokerIDInUse) { // this attempt has certainly failed
-		r.isUncertain.Store(wasUncertain)
-	}
 	if err != nil {
 		return err
 	}
 	if previous := r.epoch.Swap(epoch); previous == -1 {
 		close(r.first)
 	}
-	r.isUncertain.Store(false)
 	r.registeredSession.Store(int64(id))
 	if latest := r.node.Load(); latest != node { // Update has changed the endpoints meanwhile, before the znode existed
 		return r.zk.Update(ctx, id, withTimestamp(latest))
