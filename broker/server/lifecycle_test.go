@@ -329,3 +329,21 @@ func TestDrainDoesNotWaitForUnreadResponses(t *testing.T) {
 		}
 	})
 }
+
+// Nor does a request that waits for something that cannot happen, such as a write with too few replicas.
+func TestDrainEndsWaitingHandlers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		waits := Route{Key: protocol.Metadata, Max: 8, Handle: func(ctx context.Context, _ *Request) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}}
+		h := start(t, "pipe", Config{}, Listener{}, waits)
+		write(t, h.dial(), frame(protocol.Metadata, 1, 1, "x"))
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), maxDrainWrite+time.Second)
+		defer cancel()
+		if err := h.srv.Drain(ctx); err != nil {
+			t.Error(err)
+		}
+	})
+}

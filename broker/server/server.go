@@ -172,7 +172,7 @@ func (s *Server) Drain(ctx context.Context) error {
 		c.responses.hurryDelayed() // requests that wait, such as fetches without records, respond now
 	}
 	deadline := time.Now().Add(maxDrainWrite)
-	expiry := time.AfterFunc(maxDrainWrite, func() { s.drainExpiredOnce.Do(func() { close(s.drainExpired) }) })
+	expiry := time.AfterFunc(maxDrainWrite, s.expireDrain)
 	defer expiry.Stop()
 	for {
 		// A connection that is accepted later closes itself when it sees that the server drains.
@@ -186,6 +186,14 @@ func (s *Server) Drain(ctx context.Context) error {
 		if err := async.Wait(ctx, s.conns.removed); err != nil {
 			return fmt.Errorf("server: %d connections are not done: %w", len(left), err)
 		}
+	}
+}
+
+// expireDrain closes the connections that are left. No response can be written any more, so no handler needs to wait for one.
+func (s *Server) expireDrain() {
+	s.drainExpiredOnce.Do(func() { close(s.drainExpired) })
+	for _, c := range s.conns.external() {
+		c.close()
 	}
 }
 
