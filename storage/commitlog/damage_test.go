@@ -387,6 +387,43 @@ func TestBatchKeepsAnEpochThatAnotherReplicaConfirms(t *testing.T) {
 	})
 }
 
+func TestOnlyBatchWithAnImpossibleEpoch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := plainScript(t, 1)
+		r, donor := newTestReplica(t, 5000), newTestReplica(t, 5000)
+		r.follow(h.batches)
+		donor.follow(h.batches)
+		start := r.kill()
+		r.flip(0, inEpoch, 0x80)
+		start()
+		r.DistrustEpochsAbove(h.epoch)
+		must(t, r.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}))
+		checkHealed(t, r, h)
+	})
+}
+
+// The empty batch at the end of a compacted segment must not get its epoch from the list that is being repaired.
+func TestWrongEpochBeginsInAHole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := plainScript(t, 8)
+		h.epoch++
+		h.plain(1)
+		r, donor := newTestReplica(t, 4*int32(len(h.batches[0]))), newTestReplica(t, 5000)
+		r.options.Config.Compact = true
+		donor.options.Config.Compact = true
+		r.follow(h.batches)
+		h.batches = slices.Delete(h.batches, 1, 4)
+		h.kept = h.batches
+		donor.follow(h.batches)
+		start := r.stop()
+		r.change(r.files(epochsFile)[0], func([]byte) []byte { return []byte("0\n2\n1 0\n2 2\n") })
+		start()
+		r.scrubAll()
+		must(t, r.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}))
+		checkHealed(t, r, h)
+	})
+}
+
 // A record can contain a whole batch. The search for the end of damage must not take it for the next one.
 func TestBatchInsideDamagedRecordIsNotServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

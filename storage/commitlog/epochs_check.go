@@ -66,7 +66,7 @@ func (l *Log) DistrustEpochsAbove(current int32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	latest, _ := l.epochs.latest()
-	if len(l.epochs.entries) < 2 || latest.offset < l.LocalStartOffset() || l.status.checkOpen() != nil {
+	if latest.offset < l.LocalStartOffset() || l.status.checkOpen() != nil {
 		return
 	}
 	v, err := l.openView(segmentsFrom(l.segments.list(), latest.offset)[0])
@@ -79,6 +79,9 @@ func (l *Log) DistrustEpochsAbove(current int32) {
 		return
 	}
 	l.Metadata.dropEmptyEpoch(latest.offset)
+	if len(l.epochs.entries) == 0 { // an empty list contradicts no batch, so the repair would keep this one
+		l.epochs.replace([]epochStart{{epoch: 0, offset: latest.offset}})
+	}
 	_ = v.report(v.contradict(p.header, "the batch has leader epoch %d, and the partition has only reached %d", p.epoch, current))
 }
 

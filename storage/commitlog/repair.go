@@ -48,7 +48,8 @@ func (l *Log) Repair(ctx context.Context, o RepairOptions) error {
 		if !hasSegmentAt(list, d.Segment) || slices.ContainsFunc(done, func(s *segment) bool { return s.base == d.Segment }) {
 			continue
 		}
-		r := repair{ctx: ctx, log: l, options: o, segments: l.segmentsToRepair(list, d.Segment), donors: map[int32]bool{}}
+		r := repair{ctx: ctx, log: l, options: o, lastEpoch: record.NoLeaderEpoch, donors: map[int32]bool{}}
+		r.segments = l.segmentsToRepair(list, d.Segment)
 		done = append(done, r.segments...)
 		if err := r.run(); err != nil {
 			r.noteFailure(err)
@@ -87,6 +88,7 @@ type repair struct {
 	segments []*segment
 
 	producers *producerstate.State // at the next batch; it tells which transactions the markers abort
+	lastEpoch int32                // the leader epoch of the last batch that was written, also in an earlier segment
 	// contradicts means that the list of leader epochs disagrees with a batch that was written.
 	contradicts bool
 

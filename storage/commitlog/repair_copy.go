@@ -185,6 +185,7 @@ func (c *segmentCopy) add(h header, b record.Batch) error {
 	}
 	c.out = append(c.out, b...)
 	if h.magic >= 2 {
+		c.repair.lastEpoch = h.epoch
 		if _, agrees := c.listedEpoch(h); !agrees {
 			c.repair.contradicts = true
 		}
@@ -227,12 +228,28 @@ func (c *segmentCopy) timestamp() int64 {
 // addBuilt gives a batch that the repair has built its offset and its leader epoch, and adds it.
 func (c *segmentCopy) addBuilt(b record.Batch, offset int64) error {
 	b.SetBaseOffset(offset)
-	b.SetLeaderEpoch(max(epochAt(c.epochs.all(), offset), c.written.epoch))
+	epoch, err := c.epochOfBuilt(offset)
+	if err != nil {
+		return err
+	}
+	b.SetLeaderEpoch(epoch)
 	h, _, _, err := splitBatch(b)
 	if err != nil {
 		return err
 	}
 	return c.add(h, b)
+}
+
+// epochOfBuilt returns the leader epoch for a batch that the repair builds. The list of epochs may be the damaged file, so the
+// batches on both sides bound its answer.
+func (c *segmentCopy) epochOfBuilt(offset int64) (int32, error) {
+	epoch := epochAt(c.epochs.all(), offset)
+	search := epochSearch{core: c.core}
+	after, hasAfter, err := search.batchFrom(offset + 1)
+	if hasAfter && after.epoch >= 0 {
+		epoch = min(epoch, after.epoch)
+	}
+	return max(epoch, c.written.epoch, c.repair.lastEpoch), err
 }
 
 // setAside saves the damaged bytes for the operator. Pieces that touch each other share a file.
