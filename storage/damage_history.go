@@ -10,7 +10,6 @@ import (
 )
 
 const (
-	maxHistory    = 200 // entries of one directory
 	maxIncidents  = 100
 	maxDamageText = 1000 // the length of a reason or a detail in the history
 
@@ -82,7 +81,7 @@ func (s *savedHistory) expire() {
 
 // limit forgets the oldest entries and incidents if there are too many.
 func (s *savedHistory) limit() {
-	s.Entries = slices.Delete(s.Entries, 0, max(len(s.Entries)-maxHistory, 0))
+	s.Entries = slices.Delete(s.Entries, 0, max(len(s.Entries)-replicastatus.DamageMemory, 0))
 	s.Incidents = slices.Delete(s.Incidents, 0, max(len(s.Incidents)-maxIncidents, 0))
 }
 

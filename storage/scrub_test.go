@@ -422,7 +422,7 @@ func TestThousandsOfDamagedLogs(t *testing.T) {
 		if len(c.Damage.Partitions()) != 0 || len(c.Damage.logs) != 0 {
 			t.Errorf("%d logs stay listed", len(c.Damage.logs))
 		}
-		if n := len(c.Damage.Ended()); n != maxHistory || c.status().Incidents != 1 {
+		if n := len(c.Damage.Ended()); n != replicastatus.DamageMemory || c.status().Incidents != 1 {
 			t.Errorf("the history has %d entries, and the status is %+v", n, c.status())
 		}
 	})
