@@ -38,11 +38,24 @@ func compareZnodes(t *testing.T, o harness.Options) {
 	kafkaRunning, kafkaStopped := of("-kafka", harness.StartKafka)
 	running, stopped := of("-gracchus", ours())
 	addFeatures(t, kafkaRunning, kafkaStopped)
+	removeGenerations(t, running)
+	removeGenerations(t, stopped)
 	compareTrees(t, "while it runs", running, kafkaRunning)
 	compareTrees(t, "after it has stopped", stopped, kafkaStopped)
 }
 
-// addFeatures adds the only intended differences to Kafka's znodes. Gracchus registers its features, turns
+// removeGenerations removes the znodes that Kafka does not have. They must be as protected as the topics.
+func removeGenerations(t *testing.T, znodes map[string]znode) {
+	t.Helper()
+	for _, path := range []string{"/gracchus_generations", "/gracchus_generations/1"} {
+		if got, want := znodes[path].ACL, znodes["/brokers/topics"].ACL; !slices.Equal(got, want) {
+			t.Errorf("%s has the ACL %v, want %v", path, got, want)
+		}
+		delete(znodes, path)
+	}
+}
+
+// addFeatures adds the other intended differences to Kafka's znodes. Gracchus registers its features, turns
 // them on in /feature, and turns them off when it stops. It also registers that it takes metadata in parts.
 func addFeatures(t *testing.T, running, stopped map[string]znode) {
 	t.Helper()
