@@ -103,7 +103,7 @@ func (d donors) ask(ctx context.Context, broker int32, offset int64) ([]byte, er
 	if askErr == nil && ends[tp].Err == nil && ends[tp].End.Offset <= offset {
 		return nil, nil
 	}
-	return nil, cmp.Or(err, errors.New("it has not returned the records yet"))
+	return nil, cmp.Or(err, commitlog.ErrNotCommitted)
 }
 
 func (d donors) fetch(ctx context.Context, target peer.Target, offset int64) (*kmsg.FetchResponseTopicPartition, error) {

@@ -58,7 +58,8 @@ func (v *view) pieceAt(offset int64) (piece, error) {
 }
 
 // DistrustEpochsAbove takes the partition's current leader epoch. No batch can have a later one. If only the log's last batch has, a
-// recovery has believed a damaged header. That epoch then leaves the list, and the batch counts as damaged.
+// recovery has believed a damaged header. That epoch then leaves the list, and the batch counts as damaged. If only the list
+// has it, the batch is right.
 func (l *Log) DistrustEpochsAbove(current int32) {
 	if !l.epochs.hasEpochOrLater(current + 1) {
 		return
@@ -75,6 +76,15 @@ func (l *Log) DistrustEpochsAbove(current int32) {
 	}
 	defer v.close()
 	p, err := v.pieceAt(latest.offset)
+	if err == nil && p.damage != nil && p.damage.Kind == contradiction && p.size > 0 && p.epoch <= current {
+		_ = v.report(p.damage) // its repair checks the rest of the segment
+		list := slices.Clone(l.epochs.entries[:len(l.epochs.entries)-1])
+		if len(list) == 0 || list[len(list)-1].epoch < p.epoch {
+			list = append(list, epochStart{p.epoch, latest.offset})
+		}
+		_ = l.Metadata.setEpochs(list) // a failure stops the log
+		return
+	}
 	if err != nil || p.damage != nil || p.nextOffset() != l.EndOffset() {
 		return
 	}

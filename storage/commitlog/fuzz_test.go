@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -147,7 +148,7 @@ func FuzzTxnIndex(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		x := &txnIndex{}
 		x.init(dirWithFile(t, fileName(0, txnSuffix), data), 0, true)
-		err := x.load(5)
+		err := x.load(5, math.MaxInt64)
 		if err != nil && !errors.Is(err, errTxnIndex) {
 			t.Fatal(err)
 		}

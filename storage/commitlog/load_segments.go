@@ -75,7 +75,12 @@ func (ld *loader) checkIndexFiles(s *segment, present fileSet) error {
 		ld.toRecover[s.base] = rebuildIndexes
 		return nil
 	}
-	if err := s.checkTxnIndex(); err != nil {
+	// An entry beyond the end would hide later transactions, which no check compares with the index. After a crash, the recovery drops it.
+	logEnd := int64(math.MaxInt64)
+	if ld.options.Clean && ld.options.RecoveryPoint > s.base {
+		logEnd = ld.options.RecoveryPoint
+	}
+	if err := s.checkTxnIndex(logEnd); err != nil {
 		if ld.options.lostNothing() && errors.Is(err, errTxnIndex) {
 			l.reportRewritten(fileName(s.base, txnSuffix), err, "the indexes are built anew")
 		} else {

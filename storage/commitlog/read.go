@@ -143,7 +143,7 @@ func (rd *Reader) sizeBelow(list []*segment, i int, upTo int64) (int64, error) {
 }
 
 // locate finds the first batch of a segment whose last offset is ≥ offset. If there is none
-// before endPosition, the returned position is ≥ endPosition. It tries two caches before it searches the segment.
+// before endPosition, it fails, or the returned position is ≥ endPosition. It tries two caches before it searches the segment.
 func (rd *Reader) locate(s *segment, offset, endPosition int64) (batchLocation, error) {
 	if p, cached := rd.tail.find(s, offset); cached {
 		return p, nil
@@ -151,11 +151,35 @@ func (rd *Reader) locate(s *segment, offset, endPosition int64) (batchLocation, 
 	if p, cached := s.rangeEnds.find(offset); cached {
 		return p, nil
 	}
-	h, found, err := s.findByOffset(offset, endPosition)
-	if err != nil || !found {
-		return batchLocation{position: endPosition}, err
+	return rd.searchNewest(s, offset, endPosition)
+}
+
+// errUnconfirmed sends a read of the newest records to the check.
+var errUnconfirmed = fmt.Errorf("the headers do not lead to the offset: %w", kerr.CorruptMessage)
+
+// searchNewest is locate without the caches. Its way leads through older headers, which may be damaged. So each must continue the one
+// before it, and the first must agree with the index.
+func (rd *Reader) searchNewest(s *segment, offset, endPosition int64) (batchLocation, error) {
+	indexed, from, err := s.indexes().offsets.lookup(offset)
+	if err != nil {
+		return batchLocation{}, err
 	}
-	return h.location(), nil
+	if from < 0 || from >= endPosition {
+		return batchLocation{}, errUnconfirmed
+	}
+	next, isConfirmed := s.base, false
+	h, found, err := s.file.findBatch(from, endPosition, func(h header, _ []byte) (stop bool) {
+		isConfirmed = h.base == next
+		if h.position == from && from > 0 {
+			isConfirmed = h.last == indexed
+		}
+		next = h.nextOffset()
+		return !isConfirmed || h.last >= offset
+	})
+	if err == nil && !(found && isConfirmed && rd.newest.has(h.base)) {
+		err = errUnconfirmed
+	}
+	return h.location(), err
 }
 
 // HeaderAt returns the header of the batch that Read would return first, or nil if there is none.

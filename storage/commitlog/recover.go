@@ -21,7 +21,8 @@ type recovery struct {
 	// toRecover has the segments to recover, by base offset: those with unusable indexes, and after a crash all from the recovery
 	// point on. The loader shares the map, and learns from it whether any segment was recovered.
 	toRecover   map[int64]recoveryKind
-	logIsUnused bool // the log was never written to, and has one empty segment
+	logIsUnused bool     // the log was never written to, and has one empty segment
+	following   *segment // the one after the segment that is being recovered, or nil
 }
 
 // recoveryKind says how much work a segment needs.
@@ -63,9 +64,11 @@ func (rc *recovery) run() error {
 		rc.segments.publish(all[:i+1]) // while s is recovered, it is the log's last segment
 		limit := int64(math.MaxInt64)
 		if i+1 < len(all) {
-			limit = all[i+1].base
+			rc.following = all[i+1]
+			limit = rc.following.base
 		}
 		truncated, err := rc.recoverSegment(s, checkFrom, limit)
+		rc.following = nil
 		if err != nil {
 			return err
 		}

@@ -97,6 +97,7 @@ func (rc *recovery) replay(v *view, startPosition int64) (end piece, err error) 
 	defer batches.release()
 	batches.in.chunk = recoveryBuffer
 	batches.recovers = true
+	batches.following = rc.following
 	batches.searchBelow = rc.durableBelow()
 	for {
 		if err := rc.stopSearchAtPreallocated(batches); err != nil {

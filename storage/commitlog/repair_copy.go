@@ -71,7 +71,7 @@ func (c *segmentCopy) copy(from, end int64) error {
 			if err == nil {
 				continue
 			}
-			if !errors.Is(err, ErrUnrepairable) && !errors.Is(err, ErrReplicaAbsent) {
+			if !errors.Is(err, ErrUnrepairable) && !errors.Is(err, ErrReplicaAbsent) && !errors.Is(err, ErrNotCommitted) {
 				return err
 			}
 		}
@@ -134,8 +134,10 @@ func (c *segmentCopy) replaceDamage(p piece, end int64) error {
 	began := c.next
 	for c.next < min(d.To, end) {
 		err := c.copyFromReplica(end, d.Kind == contradiction || c.mayHaveHoles(c.segment))
+		// A leader with a contradiction may serve no follower. They would never learn that these offsets are committed.
+		knowsNoBetter := errors.Is(err, ErrUnrepairable) || errors.Is(err, ErrNotCommitted)
 		switch {
-		case errors.Is(err, ErrUnrepairable) && d.Kind == contradiction && c.next == began:
+		case knowsNoBetter && d.Kind == contradiction && c.next == began:
 			return errKeepContradicted
 		case errors.Is(err, ErrUnrepairable):
 			err = c.skip(*d, min(d.To, end))

@@ -23,6 +23,8 @@ var (
 	ErrUnrepairable = errors.New("no replica has the records intact")
 	// ErrReplicaAbsent means that the broker of a replica is down.
 	ErrReplicaAbsent = errors.New("its broker is down")
+	// ErrNotCommitted means that a replica has the offset, but does not know yet that it is committed.
+	ErrNotCommitted = errors.New("it has not returned the records yet")
 )
 
 // copyFromReplica copies some batches from c.next on, and below the offset end. The error may be ErrUnrepairable.

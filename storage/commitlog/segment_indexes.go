@@ -39,11 +39,11 @@ func (s *segment) addIndexes() *segmentIndexes {
 
 // checkTxnIndex checks the transaction index of a segment that was just loaded. If the segment has no such file,
 // its segmentIndexes are not created.
-func (s *segment) checkTxnIndex() error {
+func (s *segment) checkTxnIndex(logEnd int64) error {
 	if !s.origin.hasTxns {
 		return nil
 	}
-	return s.indexes().txns.load(s.base)
+	return s.indexes().txns.load(s.base, logEnd)
 }
 
 // releaseEmptyIndexes frees the memory and the descriptors of the indexes of a new, empty segment. The segment must not be in

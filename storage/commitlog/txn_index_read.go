@@ -93,8 +93,8 @@ func (x *txnIndex) bytes() (data []byte, err error) {
 	return data, err
 }
 
-// load reads the file at the broker's start. It returns errTxnIndex if the entries cannot belong to a segment that begins at base.
-func (x *txnIndex) load(base int64) error {
+// load reads the file at the broker's start. It returns errTxnIndex unless all markers lie in the offsets [base, end).
+func (x *txnIndex) load(base, end int64) error {
 	size, err := x.file.size()
 	if err != nil {
 		return err
@@ -106,7 +106,7 @@ func (x *txnIndex) load(base int64) error {
 	last := base - 1
 	var bad error
 	err = x.each(func(i int, t AbortedTxn) bool {
-		if t.LastOffset <= last || t.FirstOffset > t.LastOffset {
+		if t.LastOffset <= last || t.LastOffset >= end || t.FirstOffset > t.LastOffset {
 			bad = fmt.Errorf("%w: entry %d has offsets %d to %d", errTxnIndex, i, t.FirstOffset, t.LastOffset)
 		}
 		last = t.LastOffset

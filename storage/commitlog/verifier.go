@@ -31,8 +31,9 @@ type verifier struct {
 	buffer *[]byte     // from verifierBuffers
 
 	// These fields differ during a recovery.
-	recovers    bool  // the offset index and the last leader epochs are still to be built, and the end of the log is unknown
-	searchBelow int64 // damage from this offset on ends the segment; below it, the verifier goes on with the next intact batch
+	recovers    bool     // the offset index and the last leader epochs are still to be built, and the end of the log is unknown
+	following   *segment // the next segment, which the log does not list yet; or nil
+	searchBelow int64    // damage from this offset on ends the segment; below it, the verifier goes on with the next intact batch
 }
 
 // piece is a batch, or the damage between two intact batches.
@@ -113,7 +114,9 @@ func (v *verifier) checkNeighbours(p piece) (piece, error) {
 		return v.skipDamage(p.position, lastSuspect, reason)
 	}
 	if p.damage == nil {
-		p.damage = v.checkEpoch(p.header, after, hasAfter)
+		if p.damage, err = v.checkEpoch(p.header, after, hasAfter); err != nil {
+			return piece{}, err
+		}
 	}
 	if p.damage != nil && p.damage.Suffix == logSuffix && followsHole {
 		p.damage.From = v.offset // the batch may belong anywhere in the hole
@@ -152,21 +155,25 @@ func (v *verifier) checkIndexEntry(h header) (isIndexed bool, _ *damage, _ error
 	return false, v.contradict(h, "the index has the last offset %d for the batch that ends at %d", last, h.last), nil
 }
 
-// checkEpoch compares the leader epoch of a batch with the list. after is the next batch.
-func (v *verifier) checkEpoch(h, after header, hasAfter bool) *damage {
+// checkEpoch compares the leader epoch of a batch with the list. after is the next batch of the segment.
+func (v *verifier) checkEpoch(h, after header, hasAfter bool) (_ *damage, err error) {
 	if v.recovers {
 		v.epochList = v.epochs.all()
 	}
 	listed, agrees := v.listedEpoch(h)
 	if agrees {
-		return nil
+		return nil, nil
 	}
 	// A crash can take the last epochs from the list. Epochs ascend, so the next batch must not have an earlier one.
 	mayBeNew := v.recovers && !v.epochs.hasEpochOrLater(h.epoch) && h.base >= v.epochList[len(v.epochList)-1].offset
-	if mayBeNew && (!hasAfter || after.epoch >= h.epoch || after.epoch < listed) {
-		return nil
+	if mayBeNew && !hasAfter && v.following != nil {
+		after, hasAfter, err = v.following.headerAtPosition(0, v.following.size.Load())
+		err = unlessBadBatch(err)
 	}
-	return v.contradict(h, "the batch has leader epoch %d, and %s has %d", h.epoch, epochsFile, listed)
+	if err != nil || mayBeNew && (!hasAfter || after.epoch >= h.epoch || after.epoch < listed) {
+		return nil, err
+	}
+	return v.contradict(h, "the batch has leader epoch %d, and %s has %d", h.epoch, epochsFile, listed), nil
 }
 
 // listedEpoch returns the leader epoch that the list has for a batch, or −1. The list may begin after the log, or inside a batch.

@@ -174,6 +174,9 @@ func (c *checker) checkReaders() {
 	isVisible := map[place]bool{}
 	for _, e := range c.end.visible {
 		isVisible[e.place] = true
+		if isCompacted(e.Topic) && c.lastOfKey[keyOf(e)] > e.offset { // an earlier leader may have compacted it before the reader came
+			continue
+		}
 		for _, reader := range []string{"database", "group"} {
 			if !c.seen[reader][sighting{e.Topic, e.value}] {
 				c.fail(recordSkipped, "%s has not got %s of %v", reader, e.value, e.place)

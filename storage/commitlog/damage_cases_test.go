@@ -1,0 +1,110 @@
+package commitlog
+
+import (
+	"iter"
+	"math"
+	"slices"
+	"testing"
+	"testing/synctest"
+)
+
+// This file has damage that needs a rare order of events, so that random tests seldom meet it.
+
+// The search for a new record must not stop at an old batch that claims its offset.
+func TestOldHeaderOnTheWayToTheNewest(t *testing.T) {
+	for name, at := range map[string]int{"base offset": inBaseOffset, "last offset": 26, "length": inLength - 1} {
+		inBubble(t, name, func(t *testing.T) {
+			h := plainScript(t, 2*tailLength)
+			r := newTestReplica(t, 1<<20)
+			r.options.Config.IndexIntervalBytes = 1 << 20
+			r.follow(h.batches[:3])
+			r.flip(1, at, 0x40)
+			for _, b := range h.batches[3:] {
+				_, err := r.AppendAsFollower(b, math.MaxInt32)
+				must(t, err)
+			}
+			r.AdvanceHighWatermark(h.next)
+			got, _, err := r.fetch(4, 1)
+			if err != nil || !slices.Equal(got, h.batches[4]) {
+				t.Errorf("a read of offset 4 returns the batches %v: %v", baseOffsets(slices.Collect(batchesIn(got))), err)
+			}
+		})
+	}
+}
+
+func TestAbortedTransactionBeyondTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := plainScript(t, 1)
+		h.write(1)
+		h.end(1, false)
+		r := newTestReplica(t, 5000)
+		r.follow(h.batches)
+		start := r.stop()
+		r.change(r.files(txnSuffix)[0], func(entry []byte) []byte {
+			const inLastOffset = 19
+			entry[inLastOffset] ^= 8
+			return entry
+		})
+		start()
+		loadedEnd := h.next
+		h.write(1)
+		h.end(1, true)
+		r.follow(h.batches[loadedEnd:])
+		if _, aborted, err := r.fetch(loadedEnd, 1000); err != nil || len(aborted) > 0 {
+			t.Errorf("the committed transaction comes with the aborted ones %+v: %v", aborted, err)
+		}
+	})
+}
+
+func TestImpossibleEpochInTheList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := plainScript(t, 3)
+		h.epoch++
+		h.plain(1)
+		r := newTestReplica(t, 5000)
+		r.follow(h.batches)
+		start := r.stop()
+		r.change(r.files(epochsFile)[0], func([]byte) []byte { return []byte("0\n2\n1 0\n6 3\n") })
+		start()
+		r.DistrustEpochsAbove(h.epoch)
+		must(t, r.Repair(t.Context(), RepairOptions{Replicas: offering()}))
+		checkHealed(t, r, h)
+	})
+}
+
+func TestLaterEpochAtTheEndOfASegment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := plainScript(t, 6)
+		r := newTestReplica(t, 3*int32(len(h.batches[0])))
+		r.follow(h.batches)
+		r.Abandon()
+		r.flip(2, inEpoch, 4)
+		o := r.options
+		o.KeptWrites = true
+		r.Log = mustOpen(t, o)
+		r.AdvanceHighWatermark(h.next)
+		must(t, r.Repair(t.Context(), RepairOptions{Replicas: offering(h.content())}))
+		checkHealed(t, r, h)
+	})
+}
+
+// Followers cannot learn the high watermark from a leader whose list of epochs is wrong, so its repair must not wait for that.
+func TestContradictionAboveTheOthersHighWatermarks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := plainScript(t, 3)
+		h.epoch++
+		h.plain(1)
+		h.plain(1)
+		r := newTestReplica(t, 5000)
+		r.follow(h.batches)
+		start := r.stop()
+		r.change(r.files(epochsFile)[0], func([]byte) []byte { return []byte("0\n1\n1 0\n") })
+		start()
+		r.scrubAll()
+		lagging := func(int64) iter.Seq2[Offer, error] {
+			return func(yield func(Offer, error) bool) { yield(Offer{}, ErrNotCommitted) }
+		}
+		must(t, r.Repair(t.Context(), RepairOptions{Replicas: lagging}))
+		checkHealed(t, r, h)
+	})
+}
