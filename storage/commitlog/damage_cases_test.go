@@ -108,3 +108,27 @@ func TestContradictionAboveTheOthersHighWatermarks(t *testing.T) {
 		checkHealed(t, r, h)
 	})
 }
+
+// The last batch is not committed, and the leader has others there. The follower must keep it until it truncates.
+func TestContradictionInADivergingEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		own, leaders := plainScript(t, 2), plainScript(t, 2)
+		own.epoch = 2
+		own.plain(3)
+		leaders.epoch = 3
+		leaders.plain(2)
+		leaders.plain(2)
+		r, donor := newTestReplica(t, 5000), newTestReplica(t, 5000)
+		donor.follow(leaders.batches)
+		r.follow(own.batches[:2])
+		_, err := r.AppendAsFollower(own.batches[2], math.MaxInt32)
+		must(t, err)
+		start := r.stop()
+		r.change(r.files(epochsFile)[0], func([]byte) []byte { return []byte("0\n1\n1 0\n") })
+		start()
+		must(t, r.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}))
+		if r.Damaged() || r.EndOffset() != own.next || r.Metadata.EpochAt(2) == leaders.epoch {
+			t.Errorf("the log ends at %d in epoch %d, with the damage %+v", r.EndOffset(), r.Metadata.EpochAt(2), r.Damage())
+		}
+	})
+}

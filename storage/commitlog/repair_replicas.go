@@ -101,7 +101,9 @@ func (c *segmentCopy) usable(offer Offer, offset, end int64, trustsInSync bool) 
 		}
 		_, agrees := c.listedEpoch(h)
 		confirmsOwn := c.contradicted.size > 0 && h.epoch == c.contradicted.epoch // two batches outweigh the list
-		hasRightEpoch := agrees || confirmsOwn || trustsInSync && offer.InSync && h.epoch >= previous.epoch
+		// Above the high watermark, this log may diverge. Its truncation ends that, and the other batches might not fit the segment.
+		isTrusted := trustsInSync && offer.InSync && h.last < c.offsets.highWatermark.Load()
+		hasRightEpoch := agrees || confirmsOwn || isTrusted && h.epoch >= previous.epoch
 		if h.base >= end || h.last >= c.limit || !fits(c.segment.base, h.last) || !hasRightEpoch {
 			break
 		}
