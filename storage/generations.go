@@ -35,6 +35,16 @@ type generation struct {
 	highWatermarks uint32
 }
 
+// MayExist reports whether some directory may have a generation. Otherwise none can be compared.
+func (g *Generations) MayExist() bool {
+	for d := range g.dirs.online() {
+		if _, err := d.fs.Stat(d.join(generationFile)); !errors.Is(err, fs.ErrNotExist) {
+			return true
+		}
+	}
+	return g.dirs.anyOffline()
+}
+
 // Expect takes the last result of Advance that ZooKeeper has. Call it before Load.
 func (g *Generations) Expect(stored map[string]int64) { g.stored = stored }
 

@@ -3,6 +3,7 @@ package simulator
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -80,11 +81,29 @@ func (h *Host) AfterPowerLoss(t *testing.T, rng *rand.Rand) *Host {
 	return after
 }
 
+// ForgetGenerations lets the copy of a disk pass for its last state, although its broker has run on. Otherwise a start would find the
+// log directories set back.
+func ForgetGenerations(t testing.TB, disk *vfstest.Mem) {
+	t.Helper()
+	dirs, err := disk.ReadDir("/")
+	for _, dir := range dirs {
+		if path := "/" + dir.Name() + "/gracchus-generation"; dir.IsDir() {
+			if _, statErr := disk.Stat(path); statErr == nil {
+				err = errors.Join(err, disk.Remove(path), disk.SyncDir("/"+dir.Name()))
+			}
+		}
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 func (h *Host) copy(t *testing.T, disk *vfstest.Mem) *Host {
 	t.Helper()
 	after := h.Neighbour()
 	after.Disk = disk
 	after.boot = h.boot
+	ForgetGenerations(t, disk)
 	var entries []zkserver.Change
 	if err := h.Store.Load(func(e zkserver.Entry) error {
 		e.Value = slices.Clone(e.Value)

@@ -273,6 +273,7 @@ func TestTieredLostLogSurvivesCrashes(t *testing.T) {
 		for i := 0; i < len(crashed); i += 3 { // all of them take too long
 			c.leader.Kill()
 			c.leader.Disk = crashed[i]
+			simulator.ForgetGenerations(c.T, crashed[i])
 			c.restart()
 			c.await(fmt.Sprint("the log continues after crash ", i), continued)
 			log := c.leader.MainLog(0)

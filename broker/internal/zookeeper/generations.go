@@ -32,12 +32,16 @@ type Generations struct {
 
 // OpenGenerations tells a store which generations ZooKeeper has. Call it before the store loads its logs.
 func OpenGenerations(ctx context.Context, zk *zkmeta.Brokers, id int32, store *storage.Store, logger *slog.Logger) (*Generations, error) {
-	stored, err := zk.Generations(ctx, id)
-	if err != nil {
+	g := &Generations{zk: zk, id: id, dirs: &store.Generations, logger: logger}
+	if !g.dirs.MayExist() { // a first start need not wait for ZooKeeper
+		return g, nil
+	}
+	var err error
+	if g.stored, err = zk.Generations(ctx, id); err != nil {
 		return nil, err
 	}
-	store.Generations.Expect(stored)
-	return &Generations{zk: zk, id: id, dirs: &store.Generations, logger: logger, stored: stored}, nil
+	g.dirs.Expect(g.stored)
+	return g, nil
 }
 
 // Start must follow the registration. Otherwise a process with a copy of the directories could make the broker's own ones look old.
