@@ -50,7 +50,7 @@ func readings() []reading {
 }
 
 // consumeScenario measures the processor time of consuming. The records were produced just
-// before, so they are in the page cache.
+// before, so they are in the page cache. They are no longer the newest, so Gracchus checks them.
 func consumeScenario(b *bench) error {
 	f, err := b.startWithFloor()
 	if err != nil {

@@ -84,6 +84,7 @@ func (v *verifier) extend(r *Range, limits readLimits) error {
 		case ok && int64(r.Len)+h.size > int64(limits.maxBytes) && (limits.wholeOnly || r.firstBatchSize >= largeBatch):
 			return nil
 		}
+		v.in.chunk = min(verifierChunk, int64(int(limits.maxBytes)-r.Len+longestHeader)) // the rest would be read in vain
 		p, err := v.next()
 		switch {
 		case errors.Is(err, io.EOF):
