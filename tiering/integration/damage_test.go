@@ -1,11 +1,15 @@
 package integration
 
 import (
+	"fmt"
 	"net/http"
 	"testing"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/damagetest"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 )
@@ -27,4 +31,32 @@ func TestUploadWaitsForTheRepair(t *testing.T) {
 		}
 		c.readsFrom(0, values)
 	})
+}
+
+// Each upload has two batches in the metadata topic: one for its start, and one for its end.
+func TestRemoteSegmentsOutlastASkipOfTheirMetadata(t *testing.T) {
+	for lost := range 6 {
+		t.Run(fmt.Sprint("batch ", lost), func(t *testing.T) {
+			runTiered(t, 1, func(c *tieredCase) {
+				values := c.fill()
+				batches, err := damagetest.ReadLog(c.leader.Disk, metadataFolder)
+				c.check(err)
+				c.leader.Stop()
+				c.check(damagetest.FlipIn(c.leader.Disk, metadataFolder+"/00000000000000000000.log", string(batches[lost][record.HeaderSize:])))
+				c.restart()
+				c.await("the load finds the damage", func() bool { return c.logged.Contains("a file is damaged") })
+				time.Sleep(someRounds)
+				client := c.client()
+				defer client.Close()
+				skip, err := admin.PlanDamageSkip(c.T.Context(), client, protocol.TopicPartition{Topic: metadataTopic})
+				c.check(err)
+				_, err = skip.Run(c.T.Context(), client)
+				c.check(err)
+				values = append(values, c.write("more", 10)...)
+				c.has(0, 40, 4)
+				c.readsFrom(0, values)
+				c.recovers()
+			})
+		})
+	}
 }
