@@ -1,6 +1,9 @@
 package commitlog
 
 import (
+	"bytes"
+	"errors"
+	"fmt"
 	"iter"
 	"math"
 	"slices"
@@ -130,5 +133,61 @@ func TestContradictionInADivergingEnd(t *testing.T) {
 		if r.Damaged() || r.EndOffset() != own.next || r.Metadata.EpochAt(2) == leaders.epoch {
 			t.Errorf("the log ends at %d in epoch %d, with the damage %+v", r.EndOffset(), r.Metadata.EpochAt(2), r.Damage())
 		}
+	})
+}
+
+// An older list lacks two epochs. Another replica confirms the first, and nobody else has the only batch of the second.
+func TestLastBatchKeepsItsEpochIfTheListIsRefuted(t *testing.T) {
+	for name, segmentBytes := range map[string]int32{"one segment": 5000, "a segment for each batch": 100} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := plainScript(t, 2)
+				first := h.epoch
+				h.epoch++
+				h.plain(1)
+				r, donor := newTestReplica(t, segmentBytes), newTestReplica(t, 5000)
+				donor.follow(h.batches)
+				h.epoch++
+				h.plain(1)
+				r.follow(h.batches)
+				start := r.stop()
+				r.change(r.files(epochsFile)[0], func([]byte) []byte { return fmt.Appendf(nil, "0\n1\n%d 0\n", first) })
+				start()
+				must(t, r.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}))
+				if !bytes.Equal(r.content(), h.content()) || r.Metadata.EpochAt(h.next-1) != h.epoch {
+					t.Errorf("the last batch has epoch %d in the list, want %d, or the log has changed", r.Metadata.EpochAt(h.next-1), h.epoch)
+				}
+			})
+		})
+	}
+}
+
+// An older segment brings back records that a truncation had removed, and one of them is damaged. No repair can replace it. So
+// the list must show where the log diverges.
+func TestOlderSegmentWithADamagedDivergingEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		older, leaders := plainScript(t, 2), plainScript(t, 2)
+		fork := older.next
+		for range 3 {
+			older.plain(1)
+		}
+		leaders.epoch += 2
+		leaders.plain(4)
+		r, donor := newTestReplica(t, 5000), newTestReplica(t, 5000)
+		donor.follow(leaders.batches)
+		r.follow(leaders.batches)
+		start := r.stop()
+		r.change(r.files(logSuffix)[0], func([]byte) []byte { return older.content() })
+		r.flip(fork+1, inRecords, 1)
+		start()
+		if err := r.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}); !errors.Is(err, ErrUnrepairable) {
+			t.Fatalf("the repair returns %v", err)
+		}
+		if epoch, err := r.Metadata.EpochAt(fork), r.VerifyEpochs(fork); epoch != older.epoch || err != nil {
+			t.Fatalf("the list has epoch %d, want %d; its check returns %v", epoch, older.epoch, err)
+		}
+		must(t, r.TruncateTo(fork))
+		r.catchUp(leaders.batches)
+		checkHealed(t, r, leaders)
 	})
 }

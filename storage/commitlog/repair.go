@@ -91,6 +91,9 @@ type repair struct {
 	lastEpoch int32                // the leader epoch of the last batch that was written, also in an earlier segment
 	// contradicts means that the list of leader epochs disagrees with a batch that was written.
 	contradicts bool
+	// diverges means that another replica has a batch with the listed epoch that reaches past a segment. So that segment has other
+	// records than the list says.
+	diverges bool
 
 	// These fields are for the report.
 	donors  map[int32]bool // the brokers whose batches were used
@@ -111,6 +114,9 @@ func (r *repair) run() error {
 		}
 	}
 	if err := r.checkLacking(); err != nil {
+		if r.diverges { // a truncation ends the damage, but it needs a list that agrees with the batches
+			return errors.Join(err, l.rebuildEpochs())
+		}
 		return err
 	}
 	compaction, err := r.prepare()

@@ -163,19 +163,49 @@ func (c *segmentCopy) addOwn(batches *verifier, p piece) error {
 		return nil
 	}
 	if p.damage != nil && p.magic >= 2 {
-		// Epochs ascend. If this one does not fit between its neighbours, the list is right.
-		after, hasAfter, err := batches.peek()
+		epoch, err := c.epochOfContradicted(batches, p.header)
 		if err != nil {
 			return err
 		}
-		listed := epochAt(c.epochList, p.last)
-		isInOrder := p.epoch >= c.written.epoch && (hasAfter && p.epoch <= after.epoch || p.epoch == c.written.epoch)
-		if !isInOrder && listed >= 0 {
-			p.epoch = listed
-			p.batch.SetLeaderEpoch(listed)
-		}
+		p.epoch = epoch
+		p.batch.SetLeaderEpoch(epoch)
 	}
 	return c.add(p.header, p.batch)
+}
+
+// epochOfContradicted returns the leader epoch for the verifier's last batch, which no replica can replace. Epochs ascend. So the list
+// is right if the batch does not fit between its neighbours, and wrong if the batch before has a later epoch.
+func (c *segmentCopy) epochOfContradicted(batches *verifier, h header) (int32, error) {
+	after, hasAfter, err := batches.peek()
+	if err != nil {
+		return 0, err
+	}
+	before, err := c.epochBefore(h)
+	if err != nil {
+		return 0, err
+	}
+	listed := epochAt(c.epochList, h.last)
+	isInOrder := h.epoch >= before && (hasAfter && h.epoch <= after.epoch || h.epoch == before)
+	switch {
+	case isInOrder, listed < 0, c.repair.diverges:
+		return h.epoch, nil
+	case listed < before:
+		return max(h.epoch, before), nil
+	}
+	return listed, nil
+}
+
+// epochBefore returns the leader epoch of the batch before h, which may be in an earlier segment. It is −1 if there is none.
+func (c *segmentCopy) epochBefore(h header) (int32, error) {
+	if c.written.size > 0 || h.base <= c.offsets.localStart() {
+		return c.written.epoch, nil
+	}
+	search := epochSearch{core: c.core}
+	before, found, err := search.batchFrom(h.base - 1)
+	if !found || before.base >= h.base { // compaction has left a hole
+		return c.repair.lastEpoch, err
+	}
+	return before.epoch, nil
 }
 
 // add appends a batch to the new segment.

@@ -100,6 +100,9 @@ func (c *segmentCopy) usable(offer Offer, offset, end int64, trustsInSync bool) 
 			break // the next request decides about the hole
 		}
 		_, agrees := c.listedEpoch(h)
+		if agrees && h.base < end && h.last >= c.limit {
+			c.repair.diverges = true
+		}
 		confirmsOwn := c.contradicted.size > 0 && h.epoch == c.contradicted.epoch // two batches outweigh the list
 		// Above the high watermark, this log may diverge. Its truncation ends that, and the other batches might not fit the segment.
 		isTrusted := trustsInSync && offer.InSync && h.last < c.offsets.highWatermark.Load()
