@@ -3,14 +3,17 @@ package tiering
 import (
 	"context"
 	"fmt"
+	"math"
 
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
 )
 
 // A log's "lineage" says which leader epoch wrote which offsets. The log needs it to recognize its remote segments. A log "lacks
 // epochs" if its lineage begins above its start offset. This file mends that: restoreEpochs takes the missing epochs from a remote
-// segment. If there is no such segment, raiseStartToEpochs lets the log start where its epochs begin.
+// segment. If there is no such segment, raiseStartToEpochs lets the log start where its epochs begin. correctEpochs mends a
+// lineage that a damaged disk has changed.
 //
 // r.table is the partition's list of remote segments, which are also called copies.
 
@@ -19,7 +22,11 @@ func restoreEpochs(ctx context.Context, r *round) error {
 	if !r.log.Tier.LacksEpochs() {
 		return nil
 	}
-	s := segmentBefore(r.table, r.log.Tier.Lineage(), firstWithEpoch(r))
+	limit := int32(math.MaxInt32)
+	if epochs := r.log.Tier.Lineage().Epochs; len(epochs) > 0 {
+		limit = epochs[0].Epoch
+	}
+	s, _ := segmentBefore(r.table, firstWithEpoch(r), limit)
 	if s == nil {
 		return nil
 	}
@@ -39,20 +46,49 @@ func firstWithEpoch(r *round) int64 {
 	return first
 }
 
-// segmentBefore returns a finished copy that has the record before offset. The log does not know that record's epoch, so
-// after unclean elections several copies can match. Epochs never decrease within a log, so the record's epoch cannot exceed the
-// first one in the log's own lineage. Among the copies that meet this limit, segmentBefore chooses the one with the highest epoch.
-func segmentBefore(table *remote.Table, logLineage remote.Lineage, offset int64) (best *remote.Segment) {
-	bestEpoch := int32(-1)
+// segmentBefore returns a finished copy that has the record before offset, and the epoch of that record. The log does not know that
+// epoch, so after unclean elections several copies can match. Epochs never decrease within a log, so limit is the epoch at offset.
+// Among the copies that meet this limit, segmentBefore chooses the one with the highest epoch.
+func segmentBefore(table *remote.Table, offset int64, limit int32) (best *remote.Segment, bestEpoch int32) {
+	bestEpoch = -1
 	for _, s := range table.Segments() {
 		epoch, _ := remote.Lineage{Epochs: s.Epochs, End: s.End + 1}.EpochAt(offset - 1) // −1 if s lacks the record
-		meetsLimit := len(logLineage.Epochs) == 0 || epoch <= logLineage.Epochs[0].Epoch
-		if s.State == remote.CopyFinished && epoch > bestEpoch && meetsLimit {
+		if s.State == remote.CopyFinished && epoch > bestEpoch && epoch <= limit {
 			best = s
 			bestEpoch = epoch
 		}
 	}
-	return best
+	return best, bestEpoch
+}
+
+// correctEpochs replaces the epochs of the records that are no longer on the disk, if the epochs of a remote segment close the
+// table's first gap. No batch on the disk can show that this part of the lineage is damaged.
+func correctEpochs(ctx context.Context, r *round) error {
+	start, localStart := r.log.StartOffset(), r.log.LocalStartOffset()
+	lineage := r.log.Tier.Lineage()
+	gap := r.table.FirstMissing(lineage, start)
+	if atGap, _ := segmentBefore(r.table, gap+1, math.MaxInt32); gap >= localStart || atGap == nil || r.log.Tier.LacksEpochs() {
+		return nil
+	}
+	lineage.End = math.MaxInt64 // the disk may have no record
+	listed, _ := lineage.EpochAt(localStart - 1)
+	limit, _ := lineage.EpochAt(localStart)
+	s, epoch := segmentBefore(r.table, localStart, limit)
+	if s == nil || epoch < listed { // an unclean election may have removed the records of s
+		return nil
+	}
+	files, err := r.segmentStore.readIndexes(ctx, s, objects.Epochs)
+	if err != nil {
+		return fmt.Errorf("check the leader epochs: %w", err)
+	}
+	epochs, err := commitlog.ParseEpochs(files[0])
+	if err != nil {
+		return fmt.Errorf("check the leader epochs: %w", err)
+	}
+	if r.table.FirstMissing(remote.Lineage{Epochs: epochs, End: localStart}, start) <= gap {
+		return nil
+	}
+	return localError(r.log.Tier.CorrectEpochs(files[0], localStart))
 }
 
 // raiseStartToEpochs makes a log that lacks epochs start at its first offset with a known epoch.

@@ -68,6 +68,9 @@ func (rec *reconciler) run(ctx context.Context, r *round) error {
 	if err := raiseStartToEpochs(r); err != nil {
 		return err
 	}
+	if err := correctEpochs(ctx, r); err != nil {
+		return err
+	}
 	// The table and the lineage may have grown. Tell the log how far it is copied now, and look for gaps once more.
 	r.updateCopied()
 	raiseErr := raiseStartPastDeleted(r)

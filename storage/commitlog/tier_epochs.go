@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -8,7 +9,7 @@ import (
 )
 
 // Tiered storage finds a record by its leader epoch and offset, so a log must know the epoch of every offset from its start on.
-// The log keeps the epochs as an ascending list of epochStart: an epoch and its first offset. This file fills a gap at the
+// The log keeps the epochs as an ascending list of epochStart: an epoch and its first offset. This file restores the
 // beginning of that list from a remote segment.
 
 // LacksEpochs reports whether a log with remote records has no leader epoch for its start offset. There are two causes.
@@ -25,10 +26,6 @@ func (t *Tier) LacksEpochs() bool {
 // remote segment. That segment must have the last record before the first known epoch. If no epoch is known, the segment must have
 // the last record that is no longer on the disk.
 func (t *Tier) RestoreEpochs(checkpoint []byte) error {
-	older, err := parseEpochs(checkpoint)
-	if err != nil {
-		return fmt.Errorf("restore the leader epochs of %s: %w", t.status.partition, err)
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err := t.status.checkOpen(); err != nil {
@@ -37,14 +34,37 @@ func (t *Tier) RestoreEpochs(checkpoint []byte) error {
 	if !t.LacksEpochs() { // there is no gap to fill
 		return nil
 	}
-	m := t.metadata
-	// Take only the epochs that begin below the local start offset. joinEpochs puts them before the known epochs, without any
-	// overlap.
-	joined, err := joinEpochs(epochsBelow(older, t.offsets.localStart()), m.epochs.entries)
+	return t.prependEpochs(checkpoint, t.metadata.epochs.entries)
+}
+
+// CorrectEpochs is RestoreEpochs for a list that is wrong about the records that are no longer on the disk. The remote segment must
+// have the last of these records, whose offset is localStart−1.
+func (t *Tier) CorrectEpochs(checkpoint []byte, localStart int64) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err := t.status.checkOpen(); err != nil || t.offsets.localStart() != localStart {
+		return err
+	}
+	if err := t.prependEpochs(checkpoint, epochsFrom(t.metadata.epochs.entries, localStart)); err != nil {
+		return err
+	}
+	t.reportRewritten(epochsFile, errors.New("the leader epochs contradict the segments in tiered storage"),
+		"the leader epochs of these segments are copied from the store")
+	return nil
+}
+
+// prependEpochs sets the list to the epochs of a checkpoint that begin below the local start offset, followed by own. The caller
+// holds mu.
+func (t *Tier) prependEpochs(checkpoint []byte, own []epochStart) error {
+	older, err := parseEpochs(checkpoint)
 	if err != nil {
 		return fmt.Errorf("restore the leader epochs of %s: %w", t.status.partition, err)
 	}
-	return m.setEpochs(epochsFrom(joined, t.offsets.start.Load()))
+	joined, err := joinEpochs(epochsBelow(older, t.offsets.localStart()), own)
+	if err != nil {
+		return fmt.Errorf("restore the leader epochs of %s: %w", t.status.partition, err)
+	}
+	return t.metadata.setEpochs(epochsFrom(joined, t.offsets.start.Load()))
 }
 
 // joinEpochs puts older epochs before a log's own ones.

@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/damagetest"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
 func TestUploadWaitsForTheRepair(t *testing.T) {
@@ -56,6 +57,31 @@ func TestRemoteSegmentsOutlastASkipOfTheirMetadata(t *testing.T) {
 				c.has(0, 40, 4)
 				c.readsFrom(0, values)
 				c.recovers()
+			})
+		})
+	}
+}
+
+// No batch on the disk contradicts these lists. The right one has epoch 0 from offset 0, epoch 1 from 15, and epoch 2 from 30.
+func TestEpochsOfRemoteRecordsAreCorrected(t *testing.T) {
+	for name, damaged := range map[string]string{
+		"older version": "0\n1\n0 0\n",
+		"earlier start": "0\n3\n0 0\n1 5\n2 30\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			runTiered(t, 1, func(c *tieredCase) {
+				values := c.write("zero", 15)
+				c.restart()
+				values = append(values, c.write("once", 15)...)
+				c.restart()
+				values = append(values, c.write("last", 5)...)
+				c.has(0, 30, 3)
+				c.leader.Kill()
+				c.check(vfs.WriteFile(c.leader.Disk, epochsFile, []byte(damaged), true))
+				c.restart()
+				c.readsFrom(0, values)
+				c.recovers()
+				c.await("the log names the file", func() bool { return c.logged.Contains("file=" + epochsFile) })
 			})
 		})
 	}
