@@ -341,6 +341,24 @@ func TestSkipGivesUpOnlyWhatWasSeen(t *testing.T) {
 	})
 }
 
+func TestFollowersGetPastTheOnlyCopyAfterASkip(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		orders := useOrders(t, 2, 1, 2)
+		succeedLine(t, "", "config alter topic orders --add-config min.insync.replicas=2")
+		orders.cluster.StopBroker(2)
+		succeedLine(t, "v5\n", "produce orders --acks 1")
+		succeedLine(t, "v6\n", "produce orders --acks 1")
+		orders.flip(5, 1)
+		orders.cluster.StartBroker(2)
+		time.Sleep(time.Minute)
+		wantParts(t, run(t, "", "cluster", "damage").err, orders.skipLine())
+		orders.skip(5)
+		orders.awaitEqual(1, 2)
+		orders.produce("v7")
+		orders.expectConsumed("v0 v1 v2 v3 v4 v6 v7")
+	})
+}
+
 // The list of a segment's damage is limited, and that must not hide damage from the operator for ever.
 func TestSkipOfManyPlaces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -224,8 +224,21 @@ func (c *chooser) change(name, what string, position int, data []byte) Damage {
 	d := Damage{Path: name, what: what, apply: func() error { return c.overwrite(name, position, data, keepSize) }}
 	if kindOf(name) == segments {
 		d.from, d.to = offsetsAt(c.now[name].content, position, position+len(data))
+		d.Raise = raiseOfLastEpoch(c.now[name].content, position, data)
 	}
 	return d
+}
+
+// raiseOfLastEpoch returns nil unless data at a position gives the last batch of a segment a later leader epoch.
+func raiseOfLastEpoch(segment []byte, position int, data []byte) *EpochRaise {
+	changed := slices.Clone(segment)
+	copy(changed[position:], data)
+	before, after := split(segment), split(changed)
+	last := len(before) - 1
+	if last < 0 || len(after) != len(before) || after[last].LeaderEpoch() <= before[last].LeaderEpoch() {
+		return nil
+	}
+	return &EpochRaise{Offset: before[last].BaseOffset(), From: before[last].LeaderEpoch(), To: after[last].LeaderEpoch()}
 }
 
 func (c *chooser) olderFile(name string) Damage {

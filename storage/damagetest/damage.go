@@ -18,11 +18,19 @@ type Damage struct {
 	Path string
 	// IsDirectory says that an older version replaces a whole directory.
 	IsDirectory bool
+	// Raise is set if the last batch of a segment gets a later leader epoch.
+	Raise *EpochRaise
 
 	what string
 	// from is the first offset of the batches that are hit, and to the first offset after them. They are equal if none is known.
 	from, to int64
 	apply    func() error
+}
+
+// EpochRaise is a change of the leader epoch of the batch that begins at Offset.
+type EpochRaise struct {
+	Offset   int64
+	From, To int32
 }
 
 // Apply does the damage. The directory must not have changed since the choice.

@@ -19,6 +19,7 @@ func (s *damageSite) readEndState(auditor *client) (*endState, error) {
 	if err != nil {
 		return nil, err
 	}
+	end.certain = slices.DeleteFunc(end.certain, s.wasSkipped)
 	for _, n := range s.running() {
 		parts := n.Broker().Parts()
 		for _, d := range parts.Store.Damage.Current() {

@@ -134,6 +134,7 @@ func (s *damageSite) damage(m moment, targets map[*simulator.Node]damagetest.Tar
 		s.Note("DAMAGE of %s, %s: %v", nodes[i].Name(), m, d)
 		s.Succeeded("damage a disk", d.Apply())
 		s.damagedPaths = append(s.damagedPaths, d.Path)
+		s.noteRaise(m, d)
 	}
 	s.damaged = nodes
 }

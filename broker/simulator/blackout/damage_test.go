@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -42,6 +43,7 @@ type damageSite struct {
 	older        []damagetest.Version // of the victim's log directory
 	damaged      []*simulator.Node
 	damagedPaths []string // within the log directories
+	skipped      sync.Map // the set of the spans that an operator has skipped
 }
 
 func runDamageSeed(t *testing.T, seed uint64, logger *slog.Logger, harmless bool) {
@@ -80,6 +82,9 @@ func (s *damageSite) run() {
 	if !s.collectVersions() {
 		return
 	}
+	stopOperator := make(chan struct{})
+	defer close(stopOperator)
+	s.Go(func() { s.skipOnlyCopies(stopOperator) })
 	for _, m := range s.plan.damage.moments {
 		s.strike(m)
 		if !s.awaitBrokers() {

@@ -32,6 +32,7 @@
 //	damage_strike_test.go   the stops and the damage
 //	damage_clients_test.go  further clients
 //	damage_end_test.go      further parts of the end state
+//	damage_limits_test.go   what the manual names as limits
 //
 // A failed seed prints its history. It has a line with DAMAGE for each damage, and ends with the brokers' warnings.
 package blackout

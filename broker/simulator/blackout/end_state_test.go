@@ -34,6 +34,7 @@ type endState struct {
 	unhealed    []string // the damage that brokers still report
 	lookups     []lookup
 	seeks       []seek
+	raised      []place  // the batches that have kept a damaged leader epoch; see raise
 	falseAlarms []string // what brokers with intact disks have logged about damage
 	// ledWhileSetBack means that a leader was set back, and has led until a follower objected.
 	ledWhileSetBack bool
@@ -173,6 +174,7 @@ func (s *site) readReplicas(end *endState, tp protocol.TopicPartition, leader *s
 	if err != nil {
 		return err
 	}
+	s.undoRaises(end, tp, log, leader)
 	for _, b := range log {
 		end.logs = append(end.logs, s.entriesOf(tp, b)...)
 		if b.Count() > 0 { // a gap begins at the offset of a lost batch
@@ -197,6 +199,7 @@ func (s *site) readReplicas(end *endState, tp protocol.TopicPartition, leader *s
 		}
 		other, err := s.readLog(n, tp)
 		if err == nil {
+			s.undoRaises(end, tp, other, leader)
 			err = compare(other.From(start))
 		}
 		if err != nil {

@@ -44,11 +44,12 @@ type entry struct {
 type transaction struct {
 	id string // the transactional id
 	// name is the value of its records, and the group for which it commits an offset.
-	name    string
-	topics  []string // each gets recordsPerTopic records
-	synced  bool     // all these topics have flush.messages=1
-	era     int      // in which it began
-	outcome outcome
+	name     string
+	topics   []string // each gets recordsPerTopic records
+	synced   bool     // all these topics have flush.messages=1
+	era      int      // in which it began
+	version2 bool     // of the protocol of transactions
+	outcome  outcome
 	// failure is the error with which the broker has refused it before its timeout, or nil.
 	failure error
 }

@@ -166,6 +166,16 @@ func newDamageExample() example {
 
 var deletedRecord = entry{at(compactedTopic, 0), content{key: "gone", value: "deleted"}}
 
+// abortAtGap takes the offset from a transaction, and reports that.
+func (x example) abortAtGap(name string, version2 bool) {
+	t := x.transactions[name]
+	t.version2 = version2
+	x.setTransaction(t)
+	delete(x.groupOffsets, name)
+	x.gaps = []span{{partitionOf(plainTopic), 2, 100}}
+	x.reportedIDs = map[string]bool{t.id: true}
+}
+
 func TestEachRuleOfDamageCanFail(t *testing.T) {
 	runRuleCases(t, newDamageExample, []ruleCase{
 		{"no change", func(example) {}, none},
@@ -183,6 +193,9 @@ func TestEachRuleOfDamageCanFail(t *testing.T) {
 		{"an offset is lost", func(x example) { delete(x.groupOffsets, "once") }, offsetLost},
 		{"an offset has changed", func(x example) { x.groupOffsets["once"] = 6 }, offsetLost},
 		{"a transaction lacks its offset", func(x example) { delete(x.groupOffsets, "whole") }, transactionNotWhole},
+		{"a gap has aborted a part of it", func(x example) { x.abortAtGap("whole", false) }, none},
+		{"the same in version 2", func(x example) { x.abortAtGap("whole", true) }, transactionNotWhole},
+		{"the same without a report", func(x example) { x.abortAtGap("whole", false); clear(x.reportedIDs) }, transactionNotWhole},
 		{"a search finds another record", func(x example) { x.lookups[0].found.offset = 0 }, wrongLookup},
 		{"a seek skips a record", func(x example) { x.seeks = []seek{{from: at(plainTopic, 0), first: 1}} }, recordSkipped},
 		{"a replica is out of sync", func(x example) { x.outOfSync = []string{"plain-0"} }, notInSync},

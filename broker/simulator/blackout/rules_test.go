@@ -281,7 +281,9 @@ func (c *checker) checkTransactions() {
 			continue
 		}
 		isWhole := len(parts) == len(t.topics)*recordsPerTopic+1
-		losesNothing := c.fault == killAll || c.fault == damagedDisk
+		// After a gap, a leader aborts the records of a version 1 transaction unless their commit is proven.
+		isUnproven := !t.version2 && len(c.end.gaps) > 0 && c.end.reportedIDs[t.id]
+		losesNothing := c.fault == killAll || c.fault == damagedDisk && !isUnproven
 		mustBeWhole := t.era == c.era || losesNothing || t.synced && c.fault != uncleanElection
 		switch {
 		case isWhole:
@@ -342,7 +344,8 @@ func (c *checker) checkBatches() {
 	c.failEach(wrongBytes, slices.Collect(maps.Keys(c.malformed)))
 	for p, epochs := range c.epochs {
 		stored, has := c.end.batchEpochs[p]
-		if len(epochs) > 1 || has && stored != epochs[0] {
+		differs := len(epochs) > 1 || has && stored != epochs[0]
+		if differs && !slices.Contains(c.end.raised, p) {
 			c.fail(wrongBytes, "the batch of %v has gone out with the epochs %v, and the log has %d", p, epochs, stored)
 		}
 	}

@@ -46,6 +46,7 @@ type site struct {
 	tripwire   *tripwire
 	bucket     *buckettest.Server // nil without tiered storage
 	readTopics []string           // the topics that consumers read
+	raises     []raise
 
 	writers, readers []*client
 	gone             *client // a transactional producer that never returns, or nil

@@ -46,11 +46,12 @@ func (p *txnProducer) step() (err error) {
 	p.begun++
 	began := time.Now()
 	t := transaction{
-		id:     p.name,
-		name:   fmt.Sprint(p.name, "-", p.begun),
-		topics: p.topics,
-		synced: areSynced(p.topics),
-		era:    p.site.history.currentEra(),
+		id:       p.name,
+		name:     fmt.Sprint(p.name, "-", p.begun),
+		topics:   p.topics,
+		synced:   areSynced(p.topics),
+		era:      p.site.history.currentEra(),
+		version2: p.version2,
 	}
 	p.site.history.setTransaction(t)
 	err = p.transact(&t)
