@@ -191,3 +191,25 @@ func TestOlderSegmentWithADamagedDivergingEnd(t *testing.T) {
 		checkHealed(t, r, leaders)
 	})
 }
+
+// Compaction could explain the early end of this segment. Only its time index knows better, and the recovery builds that anew.
+func TestRecoveryNoticesACutSegmentOfACompactedLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := plainScript(t, 20)
+		r, donor := newTestReplica(t, 500), newTestReplica(t, 5000)
+		r.options.Config.Compact = true
+		r.stop()()
+		donor.follow(h.batches)
+		r.follow(h.batches)
+		r.Abandon()
+		r.change(r.files(logSuffix)[1], func(data []byte) []byte { return slices.Collect(batchesIn(data))[0] })
+		r.options.KeptWrites = true // and the recovery point is still 0
+		r.options.HighWatermark = h.next
+		r.Log = mustOpen(t, r.options)
+		if !r.Damaged() {
+			t.Fatal("the recovery has found no damage")
+		}
+		must(t, r.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}))
+		checkHealed(t, r, h)
+	})
+}

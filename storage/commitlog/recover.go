@@ -52,7 +52,7 @@ func (rc *recovery) run() error {
 					"file", s.file.path(), "offset", rc.offsets.end.Load(), "bytes", s.size.Load())
 				return rc.removeFrom(all, i)
 			}
-			rc.noteMissingEnd(all[i-1], s.base)
+			rc.noteMissingEnd(all[i-1], s.base, badBatches)
 		}
 		kind, needsRecovery := rc.toRecover[s.base]
 		if !needsRecovery {
@@ -67,10 +67,14 @@ func (rc *recovery) run() error {
 			rc.following = all[i+1]
 			limit = rc.following.base
 		}
+		indexed := rc.indexedBeforeHole(s)
 		truncated, err := rc.recoverSegment(s, checkFrom, limit)
 		rc.following = nil
 		if err != nil {
 			return err
+		}
+		if rc.offsets.end.Load() <= indexed && indexed < limit {
+			rc.noteMissingEnd(s, limit, contradiction)
 		}
 		// Damage in the unsynced part is the end of the log. Damage in an older segment is not: durable records follow it.
 		if truncated && i >= firstUnsynced && rc.offsets.end.Load() < limit {
@@ -150,9 +154,20 @@ func (rc *recovery) hasGapBefore(s *segment, end int64) bool {
 	return s.base != end && !gapIsNormal
 }
 
+// indexedBeforeHole returns the last offset in the indexes of s, if compaction could explain an early end of s. Only the indexes
+// can then show a loss, and the recovery builds them anew. Otherwise it returns −1.
+func (rc *recovery) indexedBeforeHole(s *segment) int64 {
+	if rc.following == nil || rc.hasGapBefore(rc.following, s.base) {
+		return -1
+	}
+	indexed, _ := s.lastIndexedOffset() // an index that cannot be read shows nothing
+	return indexed
+}
+
 // noteMissingEnd reports a segment that ends before the next one begins, although the last stop has cost it nothing.
-func (rc *recovery) noteMissingEnd(s *segment, next int64) {
+func (rc *recovery) noteMissingEnd(s *segment, next int64, kind damageKind) {
 	d := s.missingEnd(rc.offsets.end.Load(), next)
+	d.Kind = kind
 	d.LeftOut = true
 	_ = rc.noteDamage(d) // the error only repeats d
 }
