@@ -73,7 +73,7 @@ func (rc *recovery) run() error {
 		if err != nil {
 			return err
 		}
-		if rc.offsets.end.Load() <= indexed && indexed < limit {
+		if !truncated && rc.offsets.end.Load() <= indexed && indexed < limit {
 			rc.noteMissingEnd(s, limit, contradiction)
 		}
 		// Damage in the unsynced part is the end of the log. Damage in an older segment is not: durable records follow it.
