@@ -10,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/storage/damagetest"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -62,27 +63,40 @@ func TestRemoteSegmentsOutlastASkipOfTheirMetadata(t *testing.T) {
 	}
 }
 
-// No batch on the disk contradicts these lists. The right one has epoch 0 from offset 0, epoch 1 from 15, and epoch 2 from 30.
+// fillAndDamageEpochs writes epoch 0 from offset 0, epoch 1 from 15, and epoch 2 from 30, where the disk begins. Then it restarts the
+// leader with another list of epochs, which no batch on the disk contradicts.
+func (c *tieredCase) fillAndDamageEpochs(list string) []string {
+	values := c.write("zero", 15)
+	c.restart()
+	values = append(values, c.write("once", 15)...)
+	c.restart()
+	values = append(values, c.write("last", 5)...)
+	c.has(0, 30, 3)
+	c.leader.Kill()
+	c.check(vfs.WriteFile(c.leader.Disk, epochsFile, []byte(list), true))
+	c.restart()
+	return values
+}
+
 func TestEpochsOfRemoteRecordsAreCorrected(t *testing.T) {
-	for name, damaged := range map[string]string{
-		"older version": "0\n1\n0 0\n",
-		"earlier start": "0\n3\n0 0\n1 5\n2 30\n",
-	} {
+	for name, list := range map[string]string{"older version": "0\n1\n0 0\n", "earlier start": "0\n3\n0 0\n1 5\n2 30\n"} {
 		t.Run(name, func(t *testing.T) {
 			runTiered(t, 1, func(c *tieredCase) {
-				values := c.write("zero", 15)
-				c.restart()
-				values = append(values, c.write("once", 15)...)
-				c.restart()
-				values = append(values, c.write("last", 5)...)
-				c.has(0, 30, 3)
-				c.leader.Kill()
-				c.check(vfs.WriteFile(c.leader.Disk, epochsFile, []byte(damaged), true))
-				c.restart()
-				c.readsFrom(0, values)
+				c.readsFrom(0, c.fillAndDamageEpochs(list))
 				c.recovers()
 				c.await("the log names the file", func() bool { return c.logged.Contains("file=" + epochsFile) })
 			})
 		})
 	}
+}
+
+// An unclean election at offset 20 would leave the same list, so the operator decides.
+func TestEpochsThatLookLikeAnUncleanElectionStay(t *testing.T) {
+	runTiered(t, 1, func(c *tieredCase) {
+		values := c.fillAndDamageEpochs("0\n3\n0 0\n1 15\n2 20\n")
+		c.reports(tierstatus.Load, tierstatus.Missing, "offsets 20 to 29")
+		c.restart(epochsFile)
+		c.readsFrom(0, values)
+		c.recovers()
+	})
 }
