@@ -59,11 +59,35 @@ func inOnePartition(choosers []*chooser) (all []Damage) {
 	partition := path.Dir(choosers[0].fileOf(segments))
 	for _, c := range choosers {
 		d := c.inSegmentOf(partition)
-		if d.from < d.to && !slices.ContainsFunc(all, d.overlaps) {
+		if d.from == d.to {
+			continue
+		}
+		d.from, d.to = c.withHoles(partition, d.from, d.to)
+		if !slices.ContainsFunc(all, d.overlaps) {
 			all = append(all, d)
 		}
 	}
 	return all
+}
+
+// withHoles extends the offsets of damaged batches to the intact ones on both sides. The replica can no longer show that compaction has
+// emptied the offsets in between.
+func (c *chooser) withHoles(partition string, from, to int64) (int64, int64) {
+	previousEnd := int64(0)
+	for _, name := range c.now.names(partition) {
+		if kindOf(name) != segments {
+			continue
+		}
+		for _, b := range split(c.now[name].content) {
+			if b.BaseOffset() >= to {
+				return previousEnd, b.BaseOffset()
+			}
+			if b.NextOffset() <= from {
+				previousEnd = b.NextOffset()
+			}
+		}
+	}
+	return previousEnd, to
 }
 
 // chooser makes the choices for one damage. Its methods return the zero Damage if their choice would change nothing.

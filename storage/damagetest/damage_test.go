@@ -151,6 +151,17 @@ func TestEachBatchKeepsTwoIntactCopies(t *testing.T) {
 	}
 }
 
+// Both replicas have only the hole from offset 0 on, and then one batch.
+func TestHoleKeepsAnIntactCopy(t *testing.T) {
+	var targets []Target
+	for _, offset := range []int64{7, 9} {
+		targets = append(targets, targetWith(t, Version{segmentName: {content: batchAt(t, offset, "key", "value")}}))
+	}
+	if damages, err := Choose(rand.New(rand.NewPCG(1, 0)), targets...); err == nil {
+		t.Errorf("no replica knows that offset 0 is empty after %v", damages)
+	}
+}
+
 func TestComparisons(t *testing.T) {
 	old, tombstone, latest := batchAt(t, 0, "gone", "old"), batchAt(t, 1, "gone", ""), batchAt(t, 2, "key", "latest")
 	whole := Log{old, tombstone, latest}
