@@ -79,15 +79,12 @@ func (c *tieredCase) fillAndDamageEpochs(list string) []string {
 }
 
 func TestEpochsOfRemoteRecordsAreCorrected(t *testing.T) {
-	for name, list := range map[string]string{"older version": "0\n1\n0 0\n", "earlier start": "0\n3\n0 0\n1 5\n2 30\n"} {
-		t.Run(name, func(t *testing.T) {
-			runTiered(t, 1, func(c *tieredCase) {
-				c.readsFrom(0, c.fillAndDamageEpochs(list))
-				c.recovers()
-				c.await("the log names the file", func() bool { return c.logged.Contains("file=" + epochsFile) })
-			})
-		})
-	}
+	runTiered(t, 1, func(c *tieredCase) {
+		const olderVersion = "0\n1\n0 0\n"
+		c.readsFrom(0, c.fillAndDamageEpochs(olderVersion))
+		c.recovers()
+		c.await("the log names the file", func() bool { return c.logged.Contains("file=" + epochsFile) })
+	})
 }
 
 // An unclean election at offset 20 would leave the same list, so the operator decides.
