@@ -97,7 +97,9 @@ func newPowerWorld(t *testing.T, site *poweredSite, random *rand.Rand) *powerWor
 	w.createTopic(paymentsTopic)
 	w.createTopic(copiesTopic)
 	w.createTopic("failed")
-	w.createTopic(originalsTopic, ".enable=true", ".failed.topic=failed", ".route."+copiesTopic+"=#", "segment.bytes=1073741824")
+	// The checks read all originals. A relay deletes finished segments, and a repair finishes a segment of any size.
+	w.createTopic(originalsTopic, ".enable=true", ".failed.topic=failed", ".route."+copiesTopic+"=#",
+		"segment.bytes=1073741824", "file.delete.delay.ms=86400000")
 	return w
 }
 
