@@ -213,3 +213,18 @@ func TestRecoveryNoticesACutSegmentOfACompactedLog(t *testing.T) {
 		checkHealed(t, r, h)
 	})
 }
+
+// The recovery of an early segment must not hide the last one from its own recovery.
+func TestDamagedIndexAndDamagedEndAfterACleanStop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := plainScript(t, 20)
+		r := newTestReplica(t, 500)
+		r.follow(h.batches)
+		start := r.stop()
+		must(t, r.disk.Remove(r.files(indexSuffix)[0]))
+		r.flip(h.next-1, inLength-1, 1)
+		start()
+		r.catchUp(h.batches)
+		checkHealed(t, r, h)
+	})
+}

@@ -99,8 +99,8 @@ func (rc *recovery) firstUnsyncedIndex(all []*segment) int {
 
 // keepAll ends a recovery that has removed no segment. The last one becomes the active segment.
 func (rc *recovery) keepAll(all []*segment) error {
+	rc.segments.publish(all) // the recovery of an earlier segment has shortened the list
 	if len(all) == 0 {
-		rc.segments.publish(all)
 		return nil
 	}
 	last := all[len(all)-1]
@@ -109,7 +109,6 @@ func (rc *recovery) keepAll(all []*segment) error {
 			return err
 		}
 	}
-	rc.segments.publish(all)
 	last.sealed = false
 	return nil
 }
