@@ -228,3 +228,47 @@ func TestDamagedIndexAndDamagedEndAfterACleanStop(t *testing.T) {
 		checkHealed(t, r, h)
 	})
 }
+
+// The marker lies behind damage, and the transaction index has lost its entry.
+func TestAbortedRecordsStayHiddenIfTheirMarkerCannotBeReached(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := plainScript(t, 0)
+		h.write(7)
+		h.plain(1)
+		h.plain(1)
+		h.end(7, false)
+		r, donor := newTestReplica(t, 5000), newTestReplica(t, 5000)
+		donor.follow(h.batches)
+		r.follow(h.batches)
+		start := r.stop()
+		r.change(r.files(txnSuffix)[0], func([]byte) []byte { return nil })
+		r.flip(1, inRecords, 1)
+		start()
+		if kept, err := r.consume(1000); len(kept) > 0 || !errors.Is(err, ErrDamaged) {
+			t.Fatalf("a consumer gets %v and %v", baseOffsets(kept), err)
+		}
+		must(t, r.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}))
+		checkHealed(t, r, h)
+	})
+}
+
+// The start collects the epochs from the batches, and so misses the beginning of the second one.
+func TestEpochBeginsInDamageAndTheListIsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := plainScript(t, 2)
+		h.epoch++
+		for range 12 {
+			h.plain(1)
+		}
+		r, donor := newTestReplica(t, 500), newTestReplica(t, 5000)
+		donor.follow(h.batches)
+		r.follow(h.batches)
+		start := r.stop()
+		r.change(r.files(epochsFile)[0], func([]byte) []byte { return []byte("?") })
+		r.change(r.files(logSuffix)[0], func(data []byte) []byte { return data[:len(h.batches[0])+len(h.batches[1])] })
+		start()
+		r.scrubAll()
+		must(t, r.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}))
+		checkHealed(t, r, h)
+	})
+}

@@ -30,6 +30,7 @@ type segmentCopy struct {
 	skipped         []offsetRange // the offsets that were replaced by empty batches
 	// contradicted is the last batch of the segment that has contradicted another file, or the zero value.
 	contradicted header
+	epochAfter   int32 // the leader epoch of the intact batch after the last damaged piece, or −1
 }
 
 func (r *repair) newCopy(s *segment, to *Replacement) (*segmentCopy, error) {
@@ -39,6 +40,7 @@ func (r *repair) newCopy(s *segment, to *Replacement) (*segmentCopy, error) {
 	}
 	c := &segmentCopy{view: v, repair: r, to: to, prefersReplicas: to != nil && v.mayHaveHoles(s)}
 	c.written = header{last: s.base - 1, epoch: record.NoLeaderEpoch}
+	c.epochAfter = record.NoLeaderEpoch
 	return c, nil
 }
 
@@ -132,6 +134,15 @@ func (c *segmentCopy) replaceDamage(p piece, end int64) error {
 	}
 	c.next = max(c.next, min(d.To, c.offsets.localStart())) // deleted records need no copy
 	began := c.next
+	search := epochSearch{core: c.core}
+	after, hasAfter, err := search.batchFrom(d.To)
+	if err != nil {
+		return err
+	}
+	c.epochAfter = record.NoLeaderEpoch
+	if hasAfter {
+		c.epochAfter = after.epoch
+	}
 	for c.next < min(d.To, end) {
 		err := c.copyFromReplica(end, d.Kind == contradiction || c.mayHaveHoles(c.segment))
 		// A leader with a contradiction may serve no follower. They would never learn that these offsets are committed.

@@ -99,13 +99,15 @@ func (c *segmentCopy) usable(offer Offer, offset, end int64, trustsInSync bool) 
 		} else if h.base > previous.nextOffset() && h.magic >= 2 && !c.mayHaveHoles(c.segment) {
 			break // the next request decides about the hole
 		}
-		_, agrees := c.listedEpoch(h)
+		listed, agrees := c.listedEpoch(h)
 		if agrees && h.base < end && h.last >= c.limit {
 			c.repair.diverges = true
 		}
 		confirmsOwn := c.contradicted.size > 0 && h.epoch == c.contradicted.epoch // two batches outweigh the list
+		// A list that was collected from the batches lacks the start of an epoch that lies in the damage.
+		mayBeUnlisted := listed < h.epoch && h.epoch <= c.epochAfter
 		// Above the high watermark, this log may diverge. Its truncation ends that, and the other batches might not fit the segment.
-		isTrusted := trustsInSync && offer.InSync && h.last < c.offsets.highWatermark.Load()
+		isTrusted := (trustsInSync || mayBeUnlisted) && offer.InSync && h.last < c.offsets.highWatermark.Load()
 		hasRightEpoch := agrees || confirmsOwn || isTrusted && h.epoch >= previous.epoch
 		if h.base >= end || h.last >= c.limit || !fits(c.segment.base, h.last) || !hasRightEpoch {
 			break

@@ -180,9 +180,9 @@ func (w *txnWalk) through(v *view) (done bool, err error) {
 		case err != nil:
 			return false, err
 		case p.damage != nil:
-			// An index that a recovery has built without these batches does not know whether they abort a transaction.
-			if d := v.findLeftOut(p.damage.From, p.damage.To); d != nil && w.check.hasOpenBelow(w.upTo) {
-				return false, v.damageError(*d)
+			// These batches may abort an open transaction, and nothing else confirms the index.
+			if p.damage.From < p.damage.To && w.check.hasOpenBelow(w.upTo) {
+				return false, v.report(p.damage)
 			}
 			w.check.forget()
 			if err := v.reportIfAny(p.damage, nil); err != nil {
