@@ -272,3 +272,20 @@ func TestEpochBeginsInDamageAndTheListIsLost(t *testing.T) {
 		checkHealed(t, r, h)
 	})
 }
+
+// The recovery builds the indexes anew. The segment then looks like an empty one that Kafka's cleaner has left.
+func TestEmptiedSegmentIsRepairedAfterARecovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := plainScript(t, 20)
+		r, donor := newTestReplica(t, 500), newTestReplica(t, 5000)
+		donor.follow(h.batches)
+		r.follow(h.batches)
+		r.Abandon()
+		r.change(r.files(logSuffix)[1], func([]byte) []byte { return nil })
+		r.options.KeptWrites = true // and the recovery point is still 0
+		r.options.HighWatermark = h.next
+		r.Log = mustOpen(t, r.options)
+		must(t, r.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}))
+		checkHealed(t, r, h)
+	})
+}

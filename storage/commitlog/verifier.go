@@ -208,8 +208,10 @@ func (v *verifier) checkEnd() (piece, error) {
 	missing := v.segment.missingEnd(from, v.limit)
 	// The active segment of a follower can end inside a hole. A sealed one ends early if its indexes cannot store the next offsets.
 	isExplained := v.mayHaveHoles(v.segment) || !v.sealed || !fits(v.segment.base, v.limit-1)
+	// The empty segments of Kafka's cleaner outlast the topic's compaction. A recovery may know better, and has emptied the indexes.
+	isLeftOver := v.size == 0 && v.checkKnownDamage(from) == nil
 	switch {
-	case indexed < from && (isExplained || v.size == 0): // the empty segments of Kafka's cleaner outlast the topic's compaction
+	case indexed < from && (isExplained || isLeftOver):
 		return piece{}, io.EOF
 	case indexed < from || indexed >= v.limit || isExplained: // the topic may have been compacted once, or the index may be wrong
 		missing.Kind = contradiction
