@@ -117,7 +117,8 @@ func (w *damageWorld) strike() {
 	moments := []damageMoment{whileRunning, whileRunning, afterStop, afterKill, afterKillAndReboot, afterAllStopped, afterAllRebooted}
 	if w.random.IntN(8) == 0 {
 		hit = w.cluster.Members
-		moments = []damageMoment{whileRunning, afterAllStopped, afterAllRebooted}
+		// Not afterAllRebooted: each replica would take its damage for the torn end that a power failure leaves.
+		moments = []damageMoment{whileRunning, whileRunning, afterAllStopped}
 	}
 	moment := moments[w.random.IntN(len(moments))]
 	targets := w.aim(hit, len(hit) > 1 || moment == whileRunning)
