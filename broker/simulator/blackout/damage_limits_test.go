@@ -14,23 +14,22 @@ import (
 
 // The manual names two results of one damaged disk that brokers cannot avoid. This file allows exactly these.
 
-// skipOnlyCopies acts as an operator until stop is closed. It skips damaged records of the victim that no other replica has ever copied.
-// The checker still fails if they were committed.
-func (s *damageSite) skipOnlyCopies(stop <-chan struct{}) {
-	for {
-		select {
-		case <-stop:
+// operatorPatience is how long an operator watches the victim's open damage. A repair is tried at least every 15 seconds.
+const operatorPatience = 20 * time.Second
+
+// skipOnlyCopies acts as an operator. It skips damaged records of the victim that no other replica has ever copied. The checker still
+// fails if they were committed.
+func (s *damageSite) skipOnlyCopies() {
+	b := s.victim.Broker()
+	for deadline := time.Now().Add(operatorPatience); b != nil && time.Now().Before(deadline); time.Sleep(time.Second) {
+		open := b.Parts().Store.Damage.Current()
+		if len(open) == 0 {
 			return
-		case <-time.After(time.Second):
 		}
-		b := s.victim.Broker()
-		if b == nil {
-			continue
-		}
-		for _, d := range b.Parts().Store.Damage.Current() {
+		for _, d := range open {
 			tp := protocol.TopicPartition{Topic: d.Topic, Partition: d.Partition}
 			if d.State == replicastatus.DamageUnrepairable && b.Leads(tp) && s.onlyVictimReaches(tp, d.From) {
-				s.skipped.Store(span{tp, d.From, d.To}, true)
+				s.skipped = append(s.skipped, span{tp, d.From, d.To})
 				s.Note("an operator skips offset %d of %v, with the error %v", d.From, tp, s.skip(tp))
 			}
 		}
@@ -62,12 +61,9 @@ func (s *damageSite) skip(tp protocol.TopicPartition) error {
 
 // wasSkipped reports whether a loss lies in skipped damage. Its report is right although nobody has seen the records.
 func (s *damageSite) wasSkipped(loss span) bool {
-	for skipped := range s.skipped.Range {
-		if skipped.(span).has(place{loss.TopicPartition, loss.from}) && loss.to <= skipped.(span).to {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.skipped, func(skipped span) bool {
+		return skipped.has(place{loss.TopicPartition, loss.from}) && loss.to <= skipped.to
+	})
 }
 
 // noteRaise remembers a later leader epoch in a last batch, if a crash may have taken that epoch from the list.

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -43,7 +42,7 @@ type damageSite struct {
 	older        []damagetest.Version // of the victim's log directory
 	damaged      []*simulator.Node
 	damagedPaths []string // within the log directories
-	skipped      sync.Map // the set of the spans that an operator has skipped
+	skipped      []span   // by an operator
 }
 
 func runDamageSeed(t *testing.T, seed uint64, logger *slog.Logger, harmless bool) {
@@ -82,9 +81,6 @@ func (s *damageSite) run() {
 	if !s.collectVersions() {
 		return
 	}
-	stopOperator := make(chan struct{})
-	defer close(stopOperator)
-	s.Go(func() { s.skipOnlyCopies(stopOperator) })
 	for _, m := range s.plan.damage.moments {
 		s.strike(m)
 		if !s.awaitBrokers() {
@@ -92,6 +88,7 @@ func (s *damageSite) run() {
 		}
 		time.Sleep(between(s.rnd, 1, 3*time.Second))
 	}
+	s.skipOnlyCopies()
 	s.history.beginEra()
 	s.awaitProgress(slices.Concat(s.writers, s.readers)) // the end state shows why a client makes none
 	s.stop(s.writers)
