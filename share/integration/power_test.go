@@ -189,13 +189,19 @@ func TestResetOfAQueueSurvivesAPowerFailureOnEachReplica(t *testing.T) {
 		c.produce(0, 10, 0)
 		var offsets kadm.Offsets
 		offsets.AddOffset("jobs", 0, 4, -1)
-		_, err := c.admin.AlterShareGroupOffsets(c.ctx, "g", offsets)
-		c.must(err)
+		// The first request creates the internal topics, and franz-go does not repeat it while their coordinators load.
+		poll.Every(100*time.Millisecond).UntilNil(t, "the queue is reset", func() error {
+			_, err := c.admin.AlterShareGroupOffsets(c.ctx, "g", offsets)
+			return err
+		})
 		for _, n := range c.Nodes {
 			for _, topic := range []string{protocol.ShareGroupStateTopic, protocol.ConsumerOffsetsTopic} {
 				var records int64
 				for partition := range int32(2) {
-					log, _ := n.Broker().Parts().Store.Log(protocol.TopicPartition{Topic: topic, Partition: partition})
+					log, exists := n.Broker().Parts().Store.Log(protocol.TopicPartition{Topic: topic, Partition: partition})
+					if !exists { // the response has not waited for the partition without the group
+						continue
+					}
 					records += log.EndOffset()
 					if log.Flusher.SyncedOffset() < log.EndOffset() {
 						t.Errorf("broker %d has not synced %s-%d", n.ID, topic, partition)
