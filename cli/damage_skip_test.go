@@ -349,7 +349,9 @@ func TestFollowersGetPastTheOnlyCopyAfterASkip(t *testing.T) {
 		succeedLine(t, "v5\n", "produce orders --acks 1")
 		succeedLine(t, "v6\n", "produce orders --acks 1")
 		orders.flip(5, 1)
-		orders.cluster.StartBroker(2)
+		orders.cluster.StopBroker(1) // a follower must now reach the new leader epoch before it is in sync
+		orders.cluster.StartBroker(1)
+		orders.cluster.Nodes[1].Start() // StartBroker would wait for the ISR
 		time.Sleep(time.Minute)
 		wantParts(t, run(t, "", "cluster", "damage").err, orders.skipLine())
 		orders.skip(5)
