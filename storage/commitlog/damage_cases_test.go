@@ -9,6 +9,8 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // This file has damage that needs a rare order of events, so that random tests seldom meet it.
@@ -288,4 +290,14 @@ func TestEmptiedSegmentIsRepairedAfterARecovery(t *testing.T) {
 		must(t, r.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}))
 		checkHealed(t, r, h)
 	})
+}
+
+// The text ended with "g". One flipped bit has made that a "c", which stands for the same two bits as "Q".
+func TestFlipInTheLastCharacterOfATopicID(t *testing.T) {
+	id := protocol.TopicID{6: 0x40, 8: 0x80, 15: 2}
+	stored := id
+	stored[15] = 1
+	if IsOtherTopic(stored, id) {
+		t.Errorf("%v counts as another topic than %v", stored, id)
+	}
 }

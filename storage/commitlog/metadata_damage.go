@@ -20,6 +20,9 @@ func isFlippedID(stored, id protocol.TopicID) bool {
 		return false
 	}
 	a, b := stored.String(), id.String()
+	if last := len(a) - 1; a[:last] == b[:last] { // parsing has dropped four bits of the last character, so its flip can look larger
+		return a != b
+	}
 	differing := 0
 	for i := range len(a) {
 		differing += bits.OnesCount8(a[i] ^ b[i])
