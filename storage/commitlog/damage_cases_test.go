@@ -141,25 +141,23 @@ func TestContradictionInADivergingEnd(t *testing.T) {
 // An older list lacks two epochs. Another replica confirms the first, and nobody else has the only batch of the second.
 func TestLastBatchKeepsItsEpochIfTheListIsRefuted(t *testing.T) {
 	for name, segmentBytes := range map[string]int32{"one segment": 5000, "a segment for each batch": 100} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				h := plainScript(t, 2)
-				first := h.epoch
-				h.epoch++
-				h.plain(1)
-				r, donor := newTestReplica(t, segmentBytes), newTestReplica(t, 5000)
-				donor.follow(h.batches)
-				h.epoch++
-				h.plain(1)
-				r.follow(h.batches)
-				start := r.stop()
-				r.change(r.files(epochsFile)[0], func([]byte) []byte { return fmt.Appendf(nil, "0\n1\n%d 0\n", first) })
-				start()
-				must(t, r.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}))
-				if !bytes.Equal(r.content(), h.content()) || r.Metadata.EpochAt(h.next-1) != h.epoch {
-					t.Errorf("the last batch has epoch %d in the list, want %d, or the log has changed", r.Metadata.EpochAt(h.next-1), h.epoch)
-				}
-			})
+		inBubble(t, name, func(t *testing.T) {
+			h := plainScript(t, 2)
+			first := h.epoch
+			h.epoch++
+			h.plain(1)
+			r, donor := newTestReplica(t, segmentBytes), newTestReplica(t, 5000)
+			donor.follow(h.batches)
+			h.epoch++
+			h.plain(1)
+			r.follow(h.batches)
+			start := r.stop()
+			r.change(r.files(epochsFile)[0], func([]byte) []byte { return fmt.Appendf(nil, "0\n1\n%d 0\n", first) })
+			start()
+			must(t, r.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}))
+			if !bytes.Equal(r.content(), h.content()) || r.Metadata.EpochAt(h.next-1) != h.epoch {
+				t.Errorf("the last batch has epoch %d in the list, want %d, or the log has changed", r.Metadata.EpochAt(h.next-1), h.epoch)
+			}
 		})
 	}
 }
@@ -203,11 +201,9 @@ func TestRecoveryNoticesACutSegmentOfACompactedLog(t *testing.T) {
 		r.stop()()
 		donor.follow(h.batches)
 		r.follow(h.batches)
-		r.Abandon()
+		start := r.killAt(0)
 		r.change(r.files(logSuffix)[1], func(data []byte) []byte { return slices.Collect(batchesIn(data))[0] })
-		r.options.KeptWrites = true // and the recovery point is still 0
-		r.options.HighWatermark = h.next
-		r.Log = mustOpen(t, r.options)
+		start()
 		if !r.Damaged() {
 			t.Fatal("the recovery has found no damage")
 		}
@@ -282,11 +278,9 @@ func TestEmptiedSegmentIsRepairedAfterARecovery(t *testing.T) {
 		r, donor := newTestReplica(t, 500), newTestReplica(t, 5000)
 		donor.follow(h.batches)
 		r.follow(h.batches)
-		r.Abandon()
+		start := r.killAt(0)
 		r.change(r.files(logSuffix)[1], func([]byte) []byte { return nil })
-		r.options.KeptWrites = true // and the recovery point is still 0
-		r.options.HighWatermark = h.next
-		r.Log = mustOpen(t, r.options)
+		start()
 		must(t, r.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}))
 		checkHealed(t, r, h)
 	})

@@ -69,10 +69,13 @@ func (r *testReplica) stop() (start func()) {
 }
 
 // kill is stop for kill -9.
-func (r *testReplica) kill() (start func()) {
+func (r *testReplica) kill() (start func()) { return r.killAt(r.Flusher.RecoveryPoint()) }
+
+// killAt is kill with a chosen recovery point. With 0, the start recovers all segments.
+func (r *testReplica) killAt(recoveryPoint int64) (start func()) {
 	r.Abandon()
 	o := r.options
-	o.KeptWrites, o.RecoveryPoint, o.HighWatermark = true, r.Flusher.RecoveryPoint(), r.HighWatermark()
+	o.KeptWrites, o.RecoveryPoint, o.HighWatermark = true, recoveryPoint, r.HighWatermark()
 	return func() { r.Log = mustOpen(r.t, o) }
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"time"
 
@@ -134,15 +135,11 @@ func (c *segmentCopy) replaceDamage(p piece, end int64) error {
 	}
 	c.next = max(c.next, min(d.To, c.offsets.localStart())) // deleted records need no copy
 	began := c.next
-	search := epochSearch{core: c.core}
-	after, hasAfter, err := search.batchFrom(d.To)
+	after, err := c.intactFrom(d.To)
 	if err != nil {
 		return err
 	}
-	c.epochAfter = record.NoLeaderEpoch
-	if hasAfter {
-		c.epochAfter = after.epoch
-	}
+	c.epochAfter = after.epoch
 	for c.next < min(d.To, end) {
 		err := c.copyFromReplica(end, d.Kind == contradiction || c.mayHaveHoles(c.segment))
 		// A leader with a contradiction may serve no follower. They would never learn that these offsets are committed.
@@ -211,12 +208,22 @@ func (c *segmentCopy) epochBefore(h header) (int32, error) {
 	if c.written.size > 0 || h.base <= c.offsets.localStart() {
 		return c.written.epoch, nil
 	}
-	search := epochSearch{core: c.core}
-	before, found, err := search.batchFrom(h.base - 1)
-	if !found || before.base >= h.base { // compaction has left a hole
+	before, err := c.intactFrom(h.base - 1)
+	if before.base >= h.base { // compaction has left a hole
 		return c.repair.lastEpoch, err
 	}
-	return before.epoch, nil
+	return before.epoch, err
+}
+
+// intactFrom returns the log's first intact batch that ends at or after an offset. If there is none, the result lies beyond all
+// offsets and has the leader epoch −1.
+func (c *segmentCopy) intactFrom(offset int64) (header, error) {
+	search := epochSearch{core: c.core}
+	h, found, err := search.batchFrom(offset)
+	if !found {
+		h = header{base: math.MaxInt64, epoch: record.NoLeaderEpoch}
+	}
+	return h, err
 }
 
 // add appends a batch to the new segment.
@@ -287,9 +294,8 @@ func (c *segmentCopy) addBuilt(b record.Batch, offset int64) error {
 // batches on both sides bound its answer.
 func (c *segmentCopy) epochOfBuilt(offset int64) (int32, error) {
 	epoch := epochAt(c.epochs.all(), offset)
-	search := epochSearch{core: c.core}
-	after, hasAfter, err := search.batchFrom(offset + 1)
-	if hasAfter && after.epoch >= 0 {
+	after, err := c.intactFrom(offset + 1)
+	if after.epoch >= 0 {
 		epoch = min(epoch, after.epoch)
 	}
 	return max(epoch, c.written.epoch, c.repair.lastEpoch), err
