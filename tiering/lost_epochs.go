@@ -64,10 +64,16 @@ func segmentBefore(table *remote.Table, offset int64, limit int32) (best *remote
 // correctEpochs replaces the epochs of the records that are no longer on the disk, if the epochs of a remote segment close the
 // table's first gap. No batch on the disk can show that this part of the lineage is damaged.
 func correctEpochs(ctx context.Context, r *round) error {
+	if r.log.Tier.LacksEpochs() {
+		return nil
+	}
 	start, localStart := r.log.StartOffset(), r.log.LocalStartOffset()
 	lineage := r.log.Tier.Lineage()
 	gap := r.table.FirstMissing(lineage, start)
-	if atGap, _ := segmentBefore(r.table, gap+1, math.MaxInt32); gap >= localStart || atGap == nil || r.log.Tier.LacksEpochs() {
+	if gap >= localStart {
+		return nil
+	}
+	if atGap, _ := segmentBefore(r.table, gap+1, math.MaxInt32); atGap == nil { // no epoch can close this gap
 		return nil
 	}
 	lineage.End = math.MaxInt64 // the disk may have no record
