@@ -36,7 +36,7 @@ func (s *damageSite) skipOnlyCopies() {
 	}
 }
 
-// onlyVictimReaches reports whether all other brokers run, and their logs end before an offset.
+// onlyVictimReaches reports whether all other brokers run, and their logs end at or before an offset.
 func (s *damageSite) onlyVictimReaches(tp protocol.TopicPartition, offset int64) bool {
 	return !slices.ContainsFunc(s.Nodes, func(n *simulator.Node) bool {
 		b := n.Broker()
