@@ -93,6 +93,35 @@ func TestLaterEpochAtTheEndOfASegment(t *testing.T) {
 	})
 }
 
+// The partition has reached the wrong epoch of the last batch. Only the leader's next batch shows that it came later.
+func TestNextBatchRefutesTheEpochOfTheLast(t *testing.T) {
+	for name, beginsEpoch := range map[string]int32{"the batch continues an epoch": 0, "the batch begins an epoch": 1} {
+		inBubble(t, name, func(t *testing.T) {
+			h := plainScript(t, 2)
+			h.epoch += beginsEpoch
+			h.plain(1)
+			r, donor := newTestReplica(t, 5000), newTestReplica(t, 5000)
+			r.follow(h.batches[:2])
+			older := r.read(r.files(epochsFile)[0])
+			r.follow(h.batches[2:])
+			start := r.killAt(0)
+			r.change(r.files(epochsFile)[0], func([]byte) []byte { return older })
+			r.flip(2, inEpoch, 4)
+			start()
+			h.epoch++
+			h.plain(1)
+			h.epoch += 8
+			h.plain(1)
+			donor.follow(h.batches)
+			r.DistrustEpochsAbove(h.epoch)
+			r.follow(h.batches[3:])
+			r.scrubAll()
+			must(t, r.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}))
+			checkHealed(t, r, h)
+		})
+	}
+}
+
 // Followers cannot learn the high watermark from a leader whose list of epochs is wrong, so its repair must not wait for that.
 func TestContradictionAboveTheOthersHighWatermarks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -66,8 +66,13 @@ func (l *Log) DistrustEpochsAbove(current int32) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.distrustEpochsAbove(current)
+}
+
+// distrustEpochsAbove takes the latest leader epoch that the log's last batch can have. The caller holds mu.
+func (l *Log) distrustEpochsAbove(limit int32) {
 	latest, _ := l.epochs.latest()
-	if latest.offset < l.LocalStartOffset() || l.status.checkOpen() != nil {
+	if latest.epoch <= limit || latest.offset < l.LocalStartOffset() || l.status.checkOpen() != nil {
 		return
 	}
 	v, err := l.openView(segmentsFrom(l.segments.list(), latest.offset)[0])
@@ -76,7 +81,7 @@ func (l *Log) DistrustEpochsAbove(current int32) {
 	}
 	defer v.close()
 	p, err := v.pieceAt(latest.offset)
-	if err == nil && p.damage != nil && p.damage.Kind == contradiction && p.size > 0 && p.epoch <= current {
+	if err == nil && p.damage != nil && p.damage.Kind == contradiction && p.size > 0 && p.epoch <= limit {
 		_ = v.report(p.damage) // its repair checks the rest of the segment
 		list := slices.Clone(l.epochs.entries[:len(l.epochs.entries)-1])
 		if len(list) == 0 || list[len(list)-1].epoch < p.epoch {
@@ -92,7 +97,7 @@ func (l *Log) DistrustEpochsAbove(current int32) {
 	if len(l.epochs.entries) == 0 { // an empty list contradicts no batch, so the repair would keep this one
 		l.epochs.replace([]epochStart{{epoch: 0, offset: latest.offset}})
 	}
-	_ = v.report(v.contradict(p.header, "the batch has leader epoch %d, and the partition has only reached %d", p.epoch, current))
+	_ = v.report(v.contradict(p.header, "the batch has leader epoch %d, and the partition had only reached %d", p.epoch, limit))
 }
 
 // rebuildEpochs makes the list agree with the batches on the disk. Epochs ascend along a log, so a bisection finds their changes with few
