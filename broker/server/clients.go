@@ -1,6 +1,8 @@
 package server
 
 import (
+	"fmt"
+
 	"github.com/gracchus-mq/gracchus/broker/internal/clienttable"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/clientstatus"
@@ -44,6 +46,15 @@ func (c *conn) countRequest(h *protocol.RequestHeader, size int) {
 		}
 	}
 	c.client.NoteVersion(h.Key, h.Version)
+}
+
+// describe names the connection's client for an operator. Any goroutine may call it.
+func (c *conn) describe() string {
+	address := c.net.RemoteAddr().String()
+	if identity := c.client.Identity(); identity != nil {
+		return fmt.Sprintf("client %q at %s", identity.ClientID, address)
+	}
+	return address
 }
 
 // identify assigns the connection to an application. It does nothing while the client is still authenticating, or for the

@@ -347,3 +347,22 @@ func TestDrainEndsWaitingHandlers(t *testing.T) {
 		}
 	})
 }
+
+func TestFailedDrainNamesTheClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		released := make(chan struct{})
+		defer close(released)
+		hangs := Route{Key: protocol.Metadata, Max: 8, Handle: func(ctx context.Context, _ *Request) error {
+			<-released
+			return ctx.Err()
+		}}
+		h := start(t, "pipe", Config{}, Listener{}, hangs)
+		write(t, h.dial(), frame(protocol.Metadata, 1, 1, "x"))
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), maxDrainWrite+time.Second)
+		defer cancel()
+		if err := h.srv.Drain(ctx); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), `client "c" at `) {
+			t.Errorf("the drain returns %v", err)
+		}
+	})
+}

@@ -158,7 +158,7 @@ const maxDrainWrite = 3 * time.Second
 // Drain ends the connections of clients. It closes all listeners but those for the broker's requests to itself, responds
 // to the requests that have been read, and closes each connection after its last response was written, or
 // could not be written in time. It returns when all connections have ended. If ctx ends first, the
-// error has the number of remaining connections.
+// error has the number of remaining connections, and names one of them.
 func (s *Server) Drain(ctx context.Context) error {
 	s.drainOnce.Do(func() {
 		close(s.draining)
@@ -184,7 +184,7 @@ func (s *Server) Drain(ctx context.Context) error {
 			c.drain(deadline)
 		}
 		if err := async.Wait(ctx, s.conns.removed); err != nil {
-			return fmt.Errorf("server: %d connections are not done: %w", len(left), err)
+			return fmt.Errorf("server: %d connections are not done, such as that of %s: %w", len(left), left[0].describe(), err)
 		}
 	}
 }
