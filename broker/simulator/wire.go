@@ -23,7 +23,8 @@ type Wire struct {
 	id      int32
 	pending []int32 // of requests that wait for their response
 
-	Timeout time.Duration // for a connection, and for metadata; 2 s if 0
+	Timeout  time.Duration // for a connection, and for metadata; 2 s if 0
+	ClientID string        // "simulated" if empty
 }
 
 // NewWire returns a wire of the clients' process. It connects at its first request.
@@ -91,7 +92,7 @@ func (w *Wire) Close() {
 func (w *Wire) Send(req kmsg.Request) error {
 	w.id++
 	w.pending = append(w.pending, w.id)
-	_, err := w.conn.Write(protocol.EncodeRequest(nil, w.id, "simulated", req))
+	_, err := w.conn.Write(protocol.EncodeRequest(nil, w.id, cmp.Or(w.ClientID, "simulated"), req))
 	return err
 }
 

@@ -162,6 +162,7 @@ func ask[R kmsg.Response](c *client, broker int32, req kmsg.Request, version int
 func (c *client) wire(broker int32) *simulator.Wire {
 	if c.wires[broker] == nil {
 		c.wires[broker] = c.site.NewWire()
+		c.wires[broker].ClientID = c.name
 	}
 	return c.wires[broker]
 }
