@@ -300,6 +300,28 @@ func TestEpochBeginsInDamageAndTheListIsLost(t *testing.T) {
 	})
 }
 
+// A power failure can take the list of a young log. The start then collects the epochs from the batches, and one of them is wrong.
+func TestLaterEpochInABatchAndTheListIsLost(t *testing.T) {
+	for offset := range int64(5) {
+		inBubble(t, fmt.Sprint("offset ", offset), func(t *testing.T) {
+			h := plainScript(t, 3)
+			h.epoch++
+			for range 3 {
+				h.plain(1)
+			}
+			r, donor := newTestReplica(t, 5000), newTestReplica(t, 5000)
+			donor.follow(h.batches)
+			r.follow(h.batches)
+			start := r.killAt(0)
+			must(t, r.disk.Remove(r.files(epochsFile)[0]))
+			r.flip(offset, inEpoch, 0x40)
+			start()
+			must(t, r.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}))
+			checkHealed(t, r, h)
+		})
+	}
+}
+
 // The recovery builds the indexes anew. The segment then looks like an empty one that Kafka's cleaner has left.
 func TestEmptiedSegmentIsRepairedAfterARecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -92,6 +92,19 @@ func (e *epochs) addUnsaved(epoch int32, offset int64) {
 	}
 }
 
+// lowerLatest is for building the list too. It takes the base offset of a batch, and the epoch of the next one. Epochs ascend. So if
+// the batch has begun a later epoch, and the next one fits the rest of the list, the batch is damaged and must not be believed.
+func (e *epochs) lowerLatest(offset int64, nextEpoch int32) {
+	latest, _ := e.latest()
+	if latest.offset != offset || nextEpoch >= latest.epoch || nextEpoch < max(e.at(offset-1), 0) {
+		return
+	}
+	e.mu.Lock()
+	e.set(epochsBelow(e.entries, offset))
+	e.mu.Unlock()
+	e.addUnsaved(nextEpoch, offset)
+}
+
 // endOffset serves OffsetForLeaderEpoch. It returns the latest known epoch that is not above
 // the requested one, and its end offset: the first offset of the next epoch, or logEnd for the
 // latest one. It returns (−1, −1) if the requested epoch is above all known ones.

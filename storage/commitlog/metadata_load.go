@@ -83,15 +83,16 @@ func (m *Metadata) extendFirstEpoch() error {
 
 // collectEpochs builds the list of leader epochs from the headers of all batches.
 func (m *Metadata) collectEpochs(segments *segmentList) error {
-	last := int64(-1) // the last offset of the previous batch
+	previous := header{base: -1, last: -1}
 	torn := false
 	for _, s := range segments.list() {
 		err := s.file.eachHeader(0, s.size.Load(), func(h header) {
 			// After a batch with impossible offsets, ignore the rest. Recovery will truncate the log there.
-			torn = torn || checkOffsets(s.base, last, h) != nil
+			torn = torn || checkOffsets(s.base, previous.last, h) != nil
 			if !torn {
+				m.epochs.lowerLatest(previous.base, h.epoch)
 				m.epochs.addUnsaved(h.epoch, h.base)
-				last = h.last
+				previous = h
 			}
 		})
 		if err != nil {
