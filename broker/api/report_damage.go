@@ -84,11 +84,7 @@ func (res *describedResource) listDamage(q report.DamageQuery) (list report.Dama
 		isVisible := seesAll || (topic != "" && res.sender.Allows(acl.Describe, acl.Topic, topic))
 		return !isSelected || !isVisible
 	}
-	hidesDamage := func(d replicastatus.Damage) bool { return hides(d.Topic) }
-	open := slices.DeleteFunc(res.store.Damage.Current(), hidesDamage)
-	slices.SortFunc(open, replicastatus.CompareDamage)
-	list.Omitted = max(len(open)-report.MaxDamage, 0)
-	list.Damage = slices.Concat(open[:len(open)-list.Omitted], slices.DeleteFunc(res.store.Damage.Ended(), hidesDamage))
+	// The progress is read first. Otherwise a check could end in between, and the report would lack the damage that it has found.
 	list.Scrubs = slices.DeleteFunc(res.store.Scrubber.Requests(), func(s replicastatus.Scrub) bool { return hides(s.Topic) })
 	if q.Topic != "" && !hides(q.Topic) {
 		list.Skips = res.replicas.Skips.Latest(q.Topic)
@@ -96,5 +92,10 @@ func (res *describedResource) listDamage(q report.DamageQuery) (list report.Dama
 	if seesAll {
 		list.Directories = res.store.Scrubber.Directories()
 	}
+	hidesDamage := func(d replicastatus.Damage) bool { return hides(d.Topic) }
+	open := slices.DeleteFunc(res.store.Damage.Current(), hidesDamage)
+	slices.SortFunc(open, replicastatus.CompareDamage)
+	list.Omitted = max(len(open)-report.MaxDamage, 0)
+	list.Damage = slices.Concat(open[:len(open)-list.Omitted], slices.DeleteFunc(res.store.Damage.Ended(), hidesDamage))
 	return list
 }
