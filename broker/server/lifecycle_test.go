@@ -330,19 +330,24 @@ func TestDrainDoesNotWaitForUnreadResponses(t *testing.T) {
 	})
 }
 
-// Nor does a request that waits for something that cannot happen, such as a write with too few replicas.
+// drainDuring drains a server while one request is in this handler, and returns the error of the drain.
+func drainDuring(t *testing.T, handle Handler) error {
+	h := start(t, "pipe", Config{}, Listener{}, Route{Key: protocol.Metadata, Max: 8, Handle: handle})
+	write(t, h.dial(), frame(protocol.Metadata, 1, 1, "x"))
+	synctest.Wait()
+	ctx, cancel := context.WithTimeout(t.Context(), maxDrainWrite+time.Second)
+	defer cancel()
+	return h.srv.Drain(ctx)
+}
+
+// A request may wait for something that cannot happen, such as a write with too few replicas. It must not hold up the drain.
 func TestDrainEndsWaitingHandlers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		waits := Route{Key: protocol.Metadata, Max: 8, Handle: func(ctx context.Context, _ *Request) error {
+		waits := func(ctx context.Context, _ *Request) error {
 			<-ctx.Done()
 			return ctx.Err()
-		}}
-		h := start(t, "pipe", Config{}, Listener{}, waits)
-		write(t, h.dial(), frame(protocol.Metadata, 1, 1, "x"))
-		synctest.Wait()
-		ctx, cancel := context.WithTimeout(t.Context(), maxDrainWrite+time.Second)
-		defer cancel()
-		if err := h.srv.Drain(ctx); err != nil {
+		}
+		if err := drainDuring(t, waits); err != nil {
 			t.Error(err)
 		}
 	})
@@ -352,16 +357,11 @@ func TestFailedDrainNamesTheClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		released := make(chan struct{})
 		defer close(released)
-		hangs := Route{Key: protocol.Metadata, Max: 8, Handle: func(ctx context.Context, _ *Request) error {
+		hangs := func(ctx context.Context, _ *Request) error {
 			<-released
 			return ctx.Err()
-		}}
-		h := start(t, "pipe", Config{}, Listener{}, hangs)
-		write(t, h.dial(), frame(protocol.Metadata, 1, 1, "x"))
-		synctest.Wait()
-		ctx, cancel := context.WithTimeout(t.Context(), maxDrainWrite+time.Second)
-		defer cancel()
-		if err := h.srv.Drain(ctx); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), `client "c" at `) {
+		}
+		if err := drainDuring(t, hangs); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), `client "c" at `) {
 			t.Errorf("the drain returns %v", err)
 		}
 	})
