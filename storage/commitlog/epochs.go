@@ -92,8 +92,8 @@ func (e *epochs) addUnsaved(epoch int32, offset int64) {
 	}
 }
 
-// lowerLatest is for building the list too. It takes the base offset of a batch, and the epoch of the next one. Epochs ascend. So if
-// the batch has begun a later epoch, and the next one fits the rest of the list, the batch is damaged and must not be believed.
+// lowerLatest corrects the list while it is built from the batches. offset is the base offset of a batch, and nextEpoch is the epoch
+// of the batch after it. Epochs ascend, so the epochs 1, 65, 2 show that the batch with 65 is damaged. The list then gets 2 for it.
 func (e *epochs) lowerLatest(offset int64, nextEpoch int32) {
 	latest, _ := e.latest()
 	if latest.offset != offset || nextEpoch >= latest.epoch || nextEpoch < max(e.at(offset-1), 0) {
