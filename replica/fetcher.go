@@ -37,7 +37,9 @@ type fetcher struct {
 	counts           partitionCounts // the assigned partitions by topic, to balance the fetchers; guarded by fetcherPool.mu
 	mustRedistribute atomic.Bool     // the number of fetchers has changed; any goroutine may set it
 
-	silence peer.Silence // tells whether the leader has stopped responding; any goroutine may check it
+	// Any goroutine may check these.
+	silence   peer.Silence // tells whether the leader has stopped responding
+	overdueAt atomic.Int64 // when the response to the request under way is overdue, in Unix nanoseconds; 0 without a request
 
 	// For metrics; any goroutine may read them.
 	numPartitions atomic.Int64
@@ -103,6 +105,15 @@ func (f *fetcher) interrupt() {
 	if f.cancel != nil {
 		f.cancel()
 	}
+}
+
+// responseMargin is how much longer than replica.fetch.wait.max.ms a response may take before it is overdue.
+const responseMargin = time.Second
+
+// isOverdue reports whether the leader should have responded to the request under way.
+func (f *fetcher) isOverdue() bool {
+	at := f.overdueAt.Load()
+	return at != 0 && time.Now().UnixNano() > at
 }
 
 // run fetches until ctx ends or the fetcher has no partitions. After an interrupt, it starts over with a new connection.
@@ -239,6 +250,8 @@ func (f *fetcher) roundTrip(ctx context.Context, req *kmsg.FetchRequest, sentAt 
 	f.limitForCatchUp(req, sentAt)
 	f.limitForRetries(req, sentAt)
 	f.response.Version = req.Version
+	f.overdueAt.Store(sentAt.Add(f.pool.settings.FetchWait + responseMargin).UnixNano())
+	defer f.overdueAt.Store(0)
 	if err := f.conn.RoundTrip(ctx, req, &f.response, f.pool.settings.FetchWait); err != nil {
 		return err
 	}

@@ -153,7 +153,8 @@ func (pool *fetcherPool) assign(p *Partition, r *role) {
 		return
 	}
 	key := groupKey{r.leader, r.log.Disk().Path()}
-	if p.fetcher == nil || p.fetcher.group.groupKey != key {
+	keepsFetcher := p.fetcher != nil && p.fetcher.group.groupKey == key
+	if !keepsFetcher {
 		unassign(p)
 		if pool.groups[key] == nil {
 			pool.groups[key] = &fetcherGroup{groupKey: key}
@@ -162,6 +163,11 @@ func (pool *fetcherPool) assign(p *Partition, r *role) {
 		p.fetcher.counts.add(p.tp.Topic)
 	}
 	p.fetcher.queueChange(p, assignment{role: r})
+	// If the leader has restarted while there was no controller, its new epoch is the only sign of that. Most new epochs have
+	// other reasons, so a connection that works stays open.
+	if keepsFetcher && p.fetcher.isOverdue() {
+		p.fetcher.interrupt()
+	}
 }
 
 // unassign takes a partition from its fetcher, if it has one. The caller holds fetcherPool.mu.
