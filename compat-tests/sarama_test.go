@@ -88,7 +88,19 @@ func (s saramaClient) produce(t *testing.T, topic string, codec sarama.Compressi
 	if idempotent {
 		c.Producer.Idempotent, c.Net.MaxOpenRequests = true, 1
 	}
-	producer, err := sarama.NewSyncProducer(s.addrs, c)
+	client, err := sarama.NewClient(s.addrs, c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	// If several partitions open a connection at once, sarama can take it for broken. It then closes it and repeats its requests,
+	// which writes duplicates. Leader opens the connection beforehand.
+	for p := range int32(partitions) {
+		if _, err := client.Leader(topic, p); err != nil {
+			t.Fatal(err)
+		}
+	}
+	producer, err := sarama.NewSyncProducerFromClient(client)
 	if err != nil {
 		t.Fatal(err)
 	}
