@@ -322,6 +322,31 @@ func TestLaterEpochInABatchAndTheListIsLost(t *testing.T) {
 	}
 }
 
+// A power failure takes the last batches of a segment, and the batch before them has a higher base offset. It may then end exactly at
+// the high watermark, or where the next segment begins.
+func TestHigherBaseOffsetBeforeALostEnd(t *testing.T) {
+	for name, batches := range map[string]struct{ all, inFirstSegment int }{
+		"at the high watermark":   {7, 7},
+		"at the next segment":     {8, 7},
+		"before the next segment": {9, 8},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			h := plainScript(t, batches.all)
+			size := len(h.batches[0])
+			r := newTestReplica(t, int32(batches.inFirstSegment*size))
+			r.follow(h.batches)
+			r.Abandon()
+			r.change(r.files(logSuffix)[0], func(data []byte) []byte { return data[:3*size] })
+			r.flip(2, inBaseOffset, 4) // the batch now ends at 7
+			o := r.options
+			o.HighWatermark = h.next
+			r.Log = mustOpen(t, o)
+			r.catchUp(h.batches)
+			checkHealed(t, r, h)
+		})
+	}
+}
+
 // The recovery builds the indexes anew. The segment then looks like an empty one that Kafka's cleaner has left.
 func TestEmptiedSegmentIsRepairedAfterARecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -150,13 +150,11 @@ func (rc *recovery) stopSearchAtPreallocated(batches *verifier) error {
 	return err
 }
 
-// checkLastBatch returns damage if h is the last batch of the log, and nothing confirms the hole before it. No later batch would
-// reveal a wrong base offset, and the log would seem to be the longest of all replicas.
+// checkLastBatch returns damage if h is the last batch of its segment, and nothing confirms the hole before it. No later batch would
+// reveal a wrong base offset, and the log would seem to have records that it lacks.
 func (rc *recovery) checkLastBatch(batches *verifier, h header) (*damage, error) {
-	due, o := rc.offsets.end.Load(), &rc.options
-	isConfirmed := h.base == due || h.magic < 2 || batches.limit < math.MaxInt64 ||
-		h.nextOffset() == o.RecoveryPoint || h.nextOffset() == o.HighWatermark || h.base <= o.CleanedOffset
-	if isConfirmed {
+	due := rc.offsets.end.Load()
+	if !h.followsHole(due) || rc.confirmsLastBatch(h, due) {
 		return nil, nil
 	}
 	if _, hasAfter, err := batches.peek(); hasAfter || err != nil {
@@ -169,6 +167,21 @@ func (rc *recovery) checkLastBatch(batches *verifier, h header) (*damage, error)
 	d.From = due
 	d.To = due + h.nextOffset() - h.base
 	return d, nil
+}
+
+// confirmsLastBatch reports whether the checkpoints or the next segment explain a batch that begins after the offset due.
+//
+// A power failure can take the batches up to the high watermark, or up to the next segment. A wrong base offset may then let h end
+// exactly there. So these two offsets count only if the records below them have survived.
+func (rc *recovery) confirmsLastBatch(h header, due int64) bool {
+	o := &rc.options
+	if h.nextOffset() == o.RecoveryPoint || h.base <= o.CleanedOffset {
+		return true
+	}
+	if rc.following == nil {
+		return h.nextOffset() == o.HighWatermark && o.lostNothing()
+	}
+	return rc.following.base <= rc.durableBelow() || !rc.hasGapBefore(rc.following, due)
 }
 
 // noteLostEnd is called before a segment is truncated at a damaged piece. If the last stop does not explain the damage, the replica
