@@ -143,6 +143,10 @@ func (t Target) newChooser(rnd *rand.Rand) (*chooser, error) {
 
 // exposed returns the beginning of a file, as far as it may be damaged.
 func (c *chooser) exposed(name string) []byte {
+	// After a second damage, nothing may show whose disk this is. The broker must then refuse to start.
+	if (name == metaName || name == metaCopyName) && c.metaIsDamaged() {
+		return nil
+	}
 	content := c.now[name].content
 	if c.Settled == nil {
 		return content
@@ -153,6 +157,18 @@ func (c *chooser) exposed(name string) []byte {
 		same++
 	}
 	return content[:same]
+}
+
+const (
+	metaName     = "meta.properties"
+	metaCopyName = "gracchus-meta-copy" // has the same text, and then a checksum of white space
+)
+
+// metaIsDamaged reports whether meta.properties or its copy waits for the repair at the next start.
+func (c *chooser) metaIsDamaged() bool {
+	copied, hasCopy := c.now[metaCopyName]
+	checksum, isSame := bytes.CutPrefix(copied.content, c.now[metaName].content)
+	return hasCopy && (!isSame || len(bytes.Trim(checksum, " \t\n")) > 0)
 }
 
 // pick returns the zero value if there are no choices.

@@ -43,9 +43,9 @@ func versionWith(t *testing.T, batches int64) Version {
 		segment = append(segment, batchAt(t, offset, "key", "value")...)
 	}
 	return Version{
-		segmentName:       {content: segment},
-		epochsName:        {content: []byte("0\n1\n0 0\n")},
-		"meta.properties": {content: []byte("broker.id=1\n")},
+		segmentName: {content: segment},
+		epochsName:  {content: []byte("0\n1\n0 0\n")},
+		metaName:    {content: []byte("broker.id=1\n")},
 	}
 }
 
@@ -99,7 +99,7 @@ func TestChecksFindEachDamageOfASegment(t *testing.T) {
 	}
 	for _, kind := range []string{
 		"base offset", "length", "leader epoch", "magic", "records", "a digit", "zeroed", "an older version", "orders-0: the directory",
-		".: the directory", "meta.properties",
+		".: the directory", metaName,
 	} {
 		if !strings.Contains(all.String(), kind) {
 			t.Errorf("no damage has %q", kind)
@@ -117,6 +117,25 @@ func TestNewBytesOfARunningBrokerStay(t *testing.T) {
 		if d, after := hit(t, seed, target); !bytes.HasSuffix(after[segmentName].content, newBytes) {
 			t.Errorf("%v has changed new bytes", d)
 		}
+	}
+}
+
+func TestMetaPropertiesCanAlwaysBeRestored(t *testing.T) {
+	before := versionWith(t, 20)
+	before[metaCopyName] = file{content: slices.Concat(before[metaName].content, []byte(" \t \n"))}
+	most := 0
+	for seed := range uint64(20) {
+		target := targetWith(t, before)
+		hits := 0
+		for i := range uint64(20) {
+			if d, _ := hit(t, 20*seed+i, target); d.Path == metaName || d.Path == metaCopyName {
+				hits++
+			}
+		}
+		most = max(most, hits)
+	}
+	if most != 1 {
+		t.Errorf("the file and its copy have got up to %d damages, want 1", most)
 	}
 }
 
