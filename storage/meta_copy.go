@@ -15,11 +15,11 @@ import (
 // broker may have its id from nowhere else. Kafka ignores the file.
 //
 // Operators edit and remove meta.properties, and Kafka rewrites it. So the copy counts only if the file looks like a damaged
-// form of it: it is blank, or differs in one bit.
+// form of it: it has zeros in place of text, or differs in one bit.
 const metaCopyFile = "gracchus-meta-copy"
 
 var (
-	errMetaIsBlank = errors.New("it has only zeros")
+	errMetaZeroed  = errors.New("it has zeros in place of text")
 	errMetaFlipped = errors.New("one bit differs from its copy in " + metaCopyFile)
 )
 
@@ -60,8 +60,8 @@ func (f metaFiles) damage() error {
 	switch {
 	case f.copied == nil:
 		return nil
-	case isAllZeros(f.original):
-		return errMetaIsBlank
+	case isAllZeros(f.original) || isPartlyZeroed(f.original, f.copied):
+		return errMetaZeroed
 	case differsInOneBit(f.original, f.copied):
 		return errMetaFlipped
 	}
@@ -116,6 +116,19 @@ func (d *directory) writeMeta(text []byte) error {
 }
 
 func isAllZeros(data []byte) bool { return len(bytes.Trim(data, "\x00")) == 0 }
+
+// isPartlyZeroed reports whether data has the length of intact, and a zero where intact has none.
+func isPartlyZeroed(data, intact []byte) bool {
+	if len(data) != len(intact) {
+		return false
+	}
+	for i := range data {
+		if data[i] == 0 && intact[i] != 0 {
+			return true
+		}
+	}
+	return false
+}
 
 func differsInOneBit(a, b []byte) bool {
 	if len(a) != len(b) {

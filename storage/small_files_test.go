@@ -222,6 +222,19 @@ func TestNoFlipChangesAnOffsetLimit(t *testing.T) {
 	}
 }
 
+func TestMetaPropertiesWithSomeZerosIsRestored(t *testing.T) {
+	w := newSmallFilesWorld(t, false)
+	intact := get(t, w.disk, "/a/"+metaFile)
+	for at := 1; at < len(intact); at += 7 {
+		zeros := strings.Repeat("\x00", len(intact))
+		for _, form := range []string{zeros[:at] + intact[at:], intact[:at] + zeros[at:]} {
+			if !w.check(metaFile, form) {
+				t.Errorf("%q is not reported", form)
+			}
+		}
+	}
+}
+
 func TestCopyOfMetaPropertiesLetsNoForeignDiskIn(t *testing.T) {
 	for name, c := range map[string]struct {
 		edit    func(string) string
