@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
 // This file has damage that needs a rare order of events, so that random tests seldom meet it.
@@ -186,6 +187,38 @@ func TestLastBatchKeepsItsEpochIfTheListIsRefuted(t *testing.T) {
 			must(t, r.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}))
 			if !bytes.Equal(r.content(), h.content()) || r.Metadata.EpochAt(h.next-1) != h.epoch {
 				t.Errorf("the last batch has epoch %d in the list, want %d, or the log has changed", r.Metadata.EpochAt(h.next-1), h.epoch)
+			}
+		})
+	}
+}
+
+// Only the list of a compacted log is wrong. The other replica is not in sync, and has nothing to say about the holes.
+func TestOlderListAndHolesBesideTheBatches(t *testing.T) {
+	for name, donorEnd := range map[string]int{"the donor ends before a batch": 3, "after a batch": 5, "in a later epoch": 8} {
+		inBubble(t, name, func(t *testing.T) {
+			h := plainScript(t, 1)
+			first := h.epoch
+			for _, batches := range []int{5, 3} {
+				h.epoch++
+				for range batches {
+					h.plain(1)
+				}
+			}
+			donor := slices.Concat(h.batches[:donorEnd]...)
+			h.batches = []record.Batch{h.batches[0], h.batches[4], h.batches[7], h.batches[8]}
+			r := newTestReplica(t, 5000)
+			r.options.Config.Compact = true
+			r.follow(h.batches)
+			start := r.stop()
+			r.change(r.files(epochsFile)[0], func([]byte) []byte { return fmt.Appendf(nil, "0\n1\n%d 0\n", first) })
+			start()
+			r.scrubAll()
+			must(t, r.Repair(t.Context(), RepairOptions{Replicas: offering(donor)}))
+			r.scrubAll()
+			for _, b := range h.batches {
+				if !bytes.Contains(r.content(), b) || r.Metadata.EpochAt(b.BaseOffset()) != b.LeaderEpoch() || r.Damaged() {
+					t.Errorf("offset %d has changed or has another epoch in the list, or there is damage: %+v", b.BaseOffset(), r.Damage())
+				}
 			}
 		})
 	}

@@ -134,7 +134,7 @@ func (c *segmentCopy) replaceDamage(p piece, end int64) error {
 		return err
 	}
 	c.next = max(c.next, min(d.To, c.offsets.localStart())) // deleted records need no copy
-	began := c.next
+	begin := max(c.next, d.From) // a hole may lie before the damage
 	after, err := c.intactFrom(d.To)
 	if err != nil {
 		return err
@@ -145,7 +145,7 @@ func (c *segmentCopy) replaceDamage(p piece, end int64) error {
 		// A leader with a contradiction may serve no follower. They would never learn that these offsets are committed.
 		knowsNoBetter := errors.Is(err, ErrUnrepairable) || errors.Is(err, ErrNotCommitted)
 		switch {
-		case knowsNoBetter && d.Kind == contradiction && c.next == began:
+		case knowsNoBetter && d.Kind == contradiction && c.next <= begin:
 			return errKeepContradicted
 		case errors.Is(err, ErrUnrepairable):
 			err = c.skip(*d, min(d.To, end))

@@ -118,10 +118,11 @@ func (v *verifier) checkNeighbours(p piece) (piece, error) {
 			return piece{}, err
 		}
 	}
-	if p.damage != nil && p.damage.Suffix == logSuffix && followsHole {
-		p.damage.From = v.offset // the batch may belong anywhere in the hole
+	mayBelongInHole := p.damage != nil && p.damage.Suffix == logSuffix && !isIndexed
+	if mayBelongInHole && followsHole {
+		p.damage.From = v.offset
 	}
-	if p.damage != nil && p.damage.Suffix == logSuffix && precedesHole {
+	if mayBelongInHole && precedesHole {
 		p.damage.To = min(after.base, v.limit)
 	}
 	v.offset = p.nextOffset()
