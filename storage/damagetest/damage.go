@@ -43,6 +43,21 @@ func (d Damage) String() string {
 	return fmt.Sprintf("%s: %s, offsets %d to %d", d.Path, d.what, d.from, d.to-1)
 }
 
+// HitsOnlyCopy reports whether the damage hits a batch that the logs of the other log directories do not reach. Their brokers must
+// be stopped, and their logs intact.
+func (d Damage) HitsOnlyCopy(others ...Target) (bool, error) {
+	if d.from == d.to {
+		return false, nil
+	}
+	for _, t := range others {
+		log, err := ReadLog(t.FS, path.Join(t.Dir, path.Dir(d.Path)))
+		if err != nil || log.End() >= d.to {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
 func (d Damage) overlaps(other Damage) bool { return d.from < other.to && other.from < d.to }
 
 // overwrite changes a file in place, so that a broker that has it open sees the change. Like a bad disk, it keeps the file's time.

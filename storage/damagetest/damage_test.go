@@ -139,6 +139,16 @@ func TestMetaPropertiesCanAlwaysBeRestored(t *testing.T) {
 	}
 }
 
+func TestOnlyCopyIsRecognized(t *testing.T) {
+	others := []Target{targetWith(t, versionWith(t, 10)), targetWith(t, versionWith(t, 19))}
+	for to, want := range map[int64]bool{10: false, 19: false, 20: true} {
+		d := Damage{Path: segmentName, from: to - 2, to: to}
+		if got, err := d.HitsOnlyCopy(others...); got != want || err != nil {
+			t.Errorf("damage below offset %d: got %v and %v, want %v", to, got, err, want)
+		}
+	}
+}
+
 func TestEachBatchKeepsTwoIntactCopies(t *testing.T) {
 	before := versionWith(t, 20)
 	size := len(batchAt(t, 0, "key", "value"))
