@@ -18,7 +18,7 @@ import (
 
 // The search for a new record must not stop at an old batch that claims its offset.
 func TestOldHeaderOnTheWayToTheNewest(t *testing.T) {
-	for name, at := range map[string]int{"base offset": inBaseOffset, "last offset": 26, "length": inLength - 1} {
+	for name, at := range map[string]int{"base offset": inBaseOffset, "last offset": inLastOffset, "length": inLength - 1} {
 		inBubble(t, name, func(t *testing.T) {
 			h := plainScript(t, 2*tailLength)
 			r := newTestReplica(t, 1<<20)
@@ -47,8 +47,8 @@ func TestAbortedTransactionBeyondTheEnd(t *testing.T) {
 		r.follow(h.batches)
 		start := r.stop()
 		r.change(r.files(txnSuffix)[0], func(entry []byte) []byte {
-			const inLastOffset = 19
-			entry[inLastOffset] ^= 8
+			const inMarkerOffset = 19
+			entry[inMarkerOffset] ^= 8
 			return entry
 		})
 		start()
@@ -378,6 +378,64 @@ func TestHigherBaseOffsetBeforeALostEnd(t *testing.T) {
 			checkHealed(t, r, h)
 		})
 	}
+}
+
+// The recovery reads only the headers below the recovery point. One of them lets the last batch reach past that point.
+func TestLastBatchReachesPastTheRecoveryPoint(t *testing.T) {
+	for name, at := range map[string]int{"base offset": inBaseOffset, "last offset": inLastOffset} {
+		inBubble(t, name, func(t *testing.T) {
+			h := plainScript(t, 2)
+			h.plain(3)
+			r := newTestReplica(t, 5000)
+			r.follow(h.batches)
+			r.stop()()
+			start := r.kill()
+			r.flip(2, at, 1)
+			start()
+			if r.EndOffset() > h.next {
+				t.Fatalf("the log ends at %d instead of %d", r.EndOffset(), h.next)
+			}
+			r.catchUp(h.batches)
+			checkHealed(t, r, h)
+		})
+	}
+}
+
+// The log is durable already, so no later sync writes the corrected list.
+func TestImpossibleEpochStaysRepairedAfterACrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := plainScript(t, 3)
+		r := newTestReplica(t, 5000)
+		r.options.Config.Compact = true
+		r.follow(h.batches)
+		must(t, r.Flusher.Checkpoint())
+		start := r.kill()
+		must(t, r.disk.Remove(r.files(indexSuffix)[0])) // so the recovery reads the batches
+		r.flip(2, inEpoch, 0x40)
+		start()
+		r.DistrustEpochsAbove(h.epoch)
+		must(t, r.Repair(t.Context(), RepairOptions{Replicas: offering(h.content())}))
+		r.kill()()
+		checkHealed(t, r, h)
+	})
+}
+
+func TestScrubberFindsTwoTimeEntriesForOneOffset(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestReplica(t, 5000)
+		r.follow(plainScript(t, 20).batches)
+		start := r.stop()
+		r.change(r.files(timeSuffix)[0], func(entries []byte) []byte {
+			const inOffset = 8
+			copy(entries[timeEntrySize+inOffset:], entries[inOffset:timeEntrySize])
+			return entries
+		})
+		start()
+		r.scrubAll()
+		if !r.Damaged() {
+			t.Error("the scrubber has found no damage")
+		}
+	})
 }
 
 // The recovery builds the indexes anew. The segment then looks like an empty one that Kafka's cleaner has left.

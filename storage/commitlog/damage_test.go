@@ -26,6 +26,7 @@ const (
 	inBaseOffset = 7
 	inLength     = 11
 	inEpoch      = 15
+	inLastOffset = 26
 	inRecords    = record.HeaderSize + 3
 )
 
@@ -69,14 +70,15 @@ func damageAndRepair(t *testing.T, rnd *rand.Rand) {
 	if victim.EndOffset() > h.next || victim.EndOffset() < h.next && victim.LostBelow() == 0 {
 		t.Fatalf("the log ends at %d instead of %d, and has lost records below %d", victim.EndOffset(), h.next, victim.LostBelow())
 	}
-	heal := func() {
-		for range 2 { // a recovery has built later transaction indexes without the damaged batches
-			victim.scrubAll()
-			_, _ = victim.consume(1000) // only to check these indexes
-			must(t, victim.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}))
+	// A recovery has built later transaction indexes without the damaged batches. A read finds one of them at a time.
+	for range len(victim.files(txnSuffix)) + 1 {
+		victim.scrubAll()
+		_, _ = victim.consume(1000) // only to check these indexes
+		if !victim.Damaged() {
+			break
 		}
+		must(t, victim.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}))
 	}
-	heal()
 	if last := victim.EndOffset() - 1; last >= 0 && victim.Metadata.EpochAt(last) != donor.Metadata.EpochAt(last) {
 		must(t, victim.TruncateTo(last)) // a follower does that when its leader reports the divergence
 	}

@@ -97,6 +97,7 @@ func (l *Log) distrustEpochsAbove(limit int32) {
 	if len(l.epochs.entries) == 0 { // an empty list contradicts no batch, so the repair would keep this one
 		l.epochs.replace([]epochStart{{epoch: 0, offset: latest.offset}})
 	}
+	_ = l.Metadata.saveEpochs() // after a failure, the next append tries again
 	_ = v.report(v.contradict(p.header, "the batch has leader epoch %d, and the partition had only reached %d", p.epoch, limit))
 }
 

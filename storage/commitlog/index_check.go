@@ -102,10 +102,10 @@ func (v *view) checkIndexOrder() (*damage, error) {
 	if err != nil {
 		return nil, err
 	}
-	greatest := timestampOffset{record.NoTimestamp, v.segment.base}
+	greatest := timestampOffset{record.NoTimestamp, v.segment.base - 1}
 	for raw := range slices.Chunk(times, timeEntrySize) {
 		entry := x.times.parse(raw)
-		if entry.timestamp <= greatest.timestamp || entry.offset < greatest.offset || v.isBeyond(entry.offset) {
+		if entry.timestamp <= greatest.timestamp || entry.offset <= greatest.offset || v.isBeyond(entry.offset) {
 			return v.segment.timeEntryDamage(entry), nil
 		}
 		greatest = entry

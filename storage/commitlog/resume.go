@@ -111,6 +111,8 @@ func (d *durableBatches) next() (h header, more bool, err error) {
 		return header{}, false, nil
 	case checkOffsets(d.segment.base, d.endOffset-1, h) != nil: // the batch cannot follow the previous one
 		return header{}, false, errIndexesUnusable
+	case h.nextOffset() > d.recoveryPoint: // the point lies between two batches, so the header is wrong
+		return header{}, false, errIndexesUnusable
 	}
 	d.endOffset = h.nextOffset()
 	d.endPosition = h.position + h.size
