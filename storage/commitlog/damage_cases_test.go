@@ -420,6 +420,29 @@ func TestImpossibleEpochStaysRepairedAfterACrash(t *testing.T) {
 	})
 }
 
+func TestScrubberFindsATimeEntryInAHoleBetweenItsSteps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestReplica(t, 5000)
+		r.options.Config.Compact = true
+		r.follow(slices.Delete(plainScript(t, 20).batches, 1, 10))
+		start := r.stop()
+		r.change(r.files(timeSuffix)[0], func(entries []byte) []byte {
+			entries[timeEntrySize-1] = 5 // the first entry's offset
+			entries[7]--                 // its timestamp
+			return entries
+		})
+		start()
+		for step := (ScrubStep{}); !step.Done; {
+			var err error
+			step, err = r.Scrub(step.Next, 1)
+			must(t, err)
+		}
+		if !r.Damaged() {
+			t.Error("the scrubber has found no damage")
+		}
+	})
+}
+
 func TestScrubberFindsTwoTimeEntriesForOneOffset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestReplica(t, 5000)

@@ -11,13 +11,13 @@ type indexCheck struct {
 	*view
 	offsetEntries, timeEntries indexCursor
 	txns                       txnCheck
-	// checkedOffsets is the relative offset below which the time index is checked. It is 0 before the first batch.
+	// checkedOffsets is the relative offset below which the time index is checked. It is −1 after damage.
 	checkedOffsets int64
 }
 
 func (c *indexCheck) add(p piece) (*damage, error) {
 	if p.damage != nil {
-		c.checkedOffsets = 0
+		c.checkedOffsets = -1
 		c.txns.forget()
 		return nil, nil
 	}
@@ -54,7 +54,7 @@ func (c *indexCheck) checkOffsetEntries(h header) (*damage, error) {
 func (c *indexCheck) checkTimeEntries(h header) (*damage, error) {
 	x := &c.segment.indexes().times
 	from := c.checkedOffsets
-	if from == 0 {
+	if from < 0 {
 		from = h.base - c.segment.base
 	}
 	c.checkedOffsets = h.nextOffset() - c.segment.base

@@ -134,7 +134,7 @@ func (c *segmentCopy) replaceDamage(p piece, end int64) error {
 		return err
 	}
 	c.next = max(c.next, min(d.To, c.offsets.localStart())) // deleted records need no copy
-	begin := max(c.next, d.From) // a hole may lie before the damage
+	begin := max(c.next, d.From)                            // a hole may lie before the damage
 	after, err := c.intactFrom(d.To)
 	if err != nil {
 		return err

@@ -66,7 +66,7 @@ func (v *view) scrub(from, upTo int64, goOn func(next, bytes int64) bool) error 
 		return err
 	}
 	defer batches.release()
-	indexes := indexCheck{view: v}
+	indexes := indexCheck{view: v, checkedOffsets: max(from-v.segment.base, 0)}
 	for upTo >= v.limit || batches.offset < upTo {
 		p, err := batches.nextFrom(from)
 		if errors.Is(err, io.EOF) {
