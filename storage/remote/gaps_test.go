@@ -35,6 +35,18 @@ func TestReplicasDisagreeAboutGaps(t *testing.T) {
 	}
 }
 
+// A damaged list lets epoch 1 begin at 11 instead of 15. That can be inside a batch, where a read must not end.
+func TestEpochBeginsTooEarly(t *testing.T) {
+	l := Lineage{[]Epoch{{0, 0}, {1, 11}}, 30}
+	first, next := segmentOf(0, 14, Epoch{0, 0}), segmentOf(15, 29, Epoch{1, 15})
+	if s, last := tableOf(first, next).Find(l, 9); s == nil || last != first.End {
+		t.Errorf("Find(9) = %v, %d, want %v up to its end", s, last, first)
+	}
+	if _, last := tableOf(first, next, segmentOf(11, 14, Epoch{1, 11})).Find(l, 9); last != 10 {
+		t.Errorf("beside a copy of epoch 1, the segment belongs to the log up to %d, want 10", last)
+	}
+}
+
 func TestForeignSegmentFillsNoGap(t *testing.T) {
 	l := Lineage{[]Epoch{{0, 0}, {2, 10}}, 30}
 	foreign, own, next := segmentOf(0, 19, Epoch{0, 0}), segmentOf(5, 19, Epoch{0, 5}, Epoch{2, 10}), segmentOf(20, 29, Epoch{2, 20})

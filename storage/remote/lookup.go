@@ -62,7 +62,7 @@ func (t *Table) find(l Lineage, offset int64) (s *Segment, last int64) {
 	epoch, _ := l.EpochAt(offset)
 	s = t.lookup(epoch, offset)
 	if s != nil {
-		return s, l.LastShared(s)
+		return s, t.lastInLog(l, s)
 	}
 	if epoch < 0 || offset > t.highest { // the lineage does not cover the offset, or no copy reaches it
 		return nil, -1
@@ -71,4 +71,16 @@ func (t *Table) find(l Lineage, offset int64) (s *Segment, last int64) {
 	// replica takes the start from the first batch that it receives in that epoch, and compaction may have removed the epoch's
 	// earlier batches. So a copy that has the offset in another epoch can still belong to the log.
 	return t.findAcrossGap(l, offset)
+}
+
+// lastInLog returns the last offset of s that belongs to the log. That is later than the last shared one, if the log also finds its
+// next record in s. A damaged list of epochs can cause that, and its wrong change of epoch may lie inside a batch.
+func (t *Table) lastInLog(l Lineage, s *Segment) int64 {
+	shared := l.LastShared(s)
+	if shared < s.End {
+		if next, last := t.find(l, shared+1); next == s {
+			return last
+		}
+	}
+	return shared
 }
