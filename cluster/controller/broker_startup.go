@@ -90,8 +90,8 @@ func (t *term) informStarted(ids []int32) {
 	stops.enqueue(t.st)
 }
 
-// announceOnlineReplicas tells the brokers that were live before that these partitions have fewer offline replicas. The outboxes of
-// the new brokers take no states yet. The function filters partitions in place.
+// announceOnlineReplicas tells the brokers that these partitions have fewer offline replicas. The outboxes of brokers that have just
+// registered take no states yet. The function filters partitions in place.
 func (t *term) announceOnlineReplicas(partitions []*partition) {
 	// A partition is "deferred" while its topic is still being created. It is sent later, with the rest of that topic.
 	updates := brokerUpdates{states: t.creator.withoutDeferred(partitions)}

@@ -10,10 +10,10 @@ import (
 
 // replicaNews collects what the brokers' responses to LeaderAndIsr say about their replicas.
 type replicaNews struct {
-	failed       map[replicaID]bool // the replicas that went offline
-	affected     []*partition       // the partition of each of those replicas
-	anyRecovered bool               // an offline replica works again, for example because its disk has space again
-	confirmed    []*partition       // the partitions whose leaders have just confirmed that they lead
+	failed    map[replicaID]bool // the replicas that went offline
+	affected  []*partition       // the partition of each of those replicas
+	recovered []*partition       // the partitions whose offline replica works again, for example because its disk has space again
+	confirmed []*partition       // the partitions whose leaders have just confirmed that they lead
 }
 
 // handleResponses processes the brokers' responses: replicas that went offline or came
@@ -56,7 +56,7 @@ func (t *term) recordRoleResponse(news *replicaNews, b *broker, result roleRespo
 		}
 	case result.errorCode == 0 && b.offline[tp]:
 		delete(b.offline, tp)
-		news.anyRecovered = true
+		news.recovered = append(news.recovered, p)
 	}
 	if result.leader != b.ID {
 		return
@@ -81,10 +81,12 @@ func (t *term) actOnReplicaNews(news replicaNews) error {
 			return err
 		}
 	}
-	if len(news.failed) > 0 || news.anyRecovered {
+	if len(news.failed) > 0 || len(news.recovered) > 0 {
 		t.st.queueAllMoves() // the next step of a reassignment depends on which replicas are online
 	}
-	if news.anyRecovered {
+	if len(news.recovered) > 0 {
+		sortPartitions(news.recovered)
+		t.announceOnlineReplicas(slices.Compact(news.recovered)) // the replica may be in the ISR already, so no other update may follow
 		return t.electLeaderless()
 	}
 	return nil
