@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -71,10 +72,8 @@ func (c *counter) add(now time.Time, a *addition, fx *Effects[func()]) {
 
 func (c *counter) Written(now time.Time, w Write, base int64, err error, fx *Effects[func()]) {
 	a := w.(*addition)
-	if len(c.pending) > 0 && c.pending[0] == a {
-		c.pending = c.pending[1:]
-	}
-	if err == nil {
+	c.pending = slices.DeleteFunc(c.pending, func(p *addition) bool { return p == a })
+	if err == nil && base >= c.base { // the result of a later batch can come first
 		c.value, c.base, c.addedAt, c.dead = a.value, base, now, c.dead || a.n == 0
 	}
 	if a.respond != nil {

@@ -16,7 +16,7 @@ type StateMachine[A any] interface {
 	// Loaded is the first step of a state that was read from the log.
 	Loaded(now time.Time, fx *Effects[A])
 	// Written is the step that follows a write. With err == nil the write is durable, in a
-	// batch whose first record has the offset base.
+	// batch whose first record has the offset base. The result of a later batch can come first.
 	Written(now time.Time, w Write, base int64, err error, fx *Effects[A])
 	// Tick does what is due. It may be called too early.
 	Tick(now time.Time, fx *Effects[A])
