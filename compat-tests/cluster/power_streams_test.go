@@ -25,26 +25,13 @@ func TestStreamsAfterPowerFailure(t *testing.T) {
 	w.instance = streamsapp.Launch(t, harness.KRaftRelease, 1)[0]
 	w.instance.Start(w.app)
 
+	// Linux can write the changelog to the disk at any time, for example if other programs fill the page cache. A power failure then
+	// takes nothing. It is checked like the others, but does not count.
+	const mostFailures = 5
 	for _, wipes := range []bool{false, true} {
-		synced := w.countOnce()
-		site.sync()
-		w.countOnce()
-		latest := w.countOnce()
-		w.instance.Close()
-		written := w.changelogBytes()
-		site.cutPower()
-		if w.changelogBytes() >= written {
-			t.Fatal("the changelog has lost nothing, so the test shows nothing")
-		}
-		startAll(site.cluster)
-		if wipes {
-			w.instance.WipeState()
-		}
-		w.instance.Start(w.app)
-		for word, count := range w.countOnce() {
-			if count <= synced[word] || count > latest[word]+1 {
-				t.Errorf("state wiped: %v: %s goes on with %d; its count was %d at the last sync, and %d at the failure",
-					wipes, word, count, synced[word], latest[word])
+		for failures := 1; !w.checkPowerFailure(wipes); failures++ {
+			if failures == mostFailures {
+				t.Fatal("the changelog has lost nothing, so the test shows nothing")
 			}
 		}
 	}
@@ -55,6 +42,30 @@ type poweredStreams struct {
 	site     *poweredSite
 	app      streamsapp.App
 	instance *streamsapp.Instance
+}
+
+// checkPowerFailure cuts the power, and checks the counts afterwards. It reports whether the changelog has lost records.
+func (w *poweredStreams) checkPowerFailure(wipes bool) (hasLost bool) {
+	synced := w.countOnce()
+	w.site.sync()
+	w.countOnce()
+	latest := w.countOnce()
+	w.instance.Close()
+	written := w.changelogBytes()
+	w.site.cutPower()
+	hasLost = w.changelogBytes() < written
+	startAll(w.site.cluster)
+	if wipes {
+		w.instance.WipeState()
+	}
+	w.instance.Start(w.app)
+	for word, count := range w.countOnce() {
+		if count <= synced[word] || count > latest[word]+1 {
+			w.t.Errorf("state wiped: %v: %s goes on with %d; its count was %d at the last sync, and %d at the failure",
+				wipes, word, count, synced[word], latest[word])
+		}
+	}
+	return hasLost
 }
 
 func (w *poweredStreams) changelogBytes() (n int64) {
