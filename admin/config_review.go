@@ -57,8 +57,8 @@ func (c ConfigChange) Review(s ConfigState) Review {
 func (c ConfigChange) topicRisks(name string, s ConfigState) []string {
 	topic := c.Resource.Name
 	values := changedValues{c, s.Values}
-	before := values.before(name)
-	after := values.after(name)
+	before := values.Before(name)
+	after := values.After(name)
 	// The brokers copy the records of a relay topic to other topics. Each "route", a setting, selects the records for one target.
 	if target, isRoute := strings.CutPrefix(name, relayconfig.RoutePrefix); isRoute {
 		// Only changing or deleting an existing route can take a target away from records that are not copied yet.
@@ -72,7 +72,7 @@ func (c ConfigChange) topicRisks(name string, s ConfigState) []string {
 	}
 	switch name {
 	case remoteconfig.TopicEnable: // remote.storage.enable
-		if becomesTrue(before, after) {
+		if before != "true" && after == "true" {
 			return sentence("topic %s becomes tiered, which cannot be switched off again", topic)
 		}
 	case "segment.ms", "segment.bytes", "max.compaction.lag.ms":
@@ -92,8 +92,8 @@ func (c ConfigChange) topicRisks(name string, s ConfigState) []string {
 // topicNotes returns the warnings about a change of a topic that do not make it dangerous, because it can be undone.
 func (c ConfigChange) topicNotes(s ConfigState) (warnings []string) {
 	values := changedValues{c, s.Values}
-	if values.changes(minInSyncReplicas) {
-		minInSync, _ := strconv.Atoi(values.after(minInSyncReplicas)) // 0 if it is not known
+	if values.Changes(minInSyncReplicas) {
+		minInSync, _ := strconv.Atoi(values.After(minInSyncReplicas)) // 0 if it is not known
 		warnings = MinInSyncWarnings(c.Resource.Name, s.Replicas, minInSync)
 	}
 	if protocol.IsOwnTopic(c.Resource.Name) {
@@ -119,10 +119,11 @@ func brokerRisks(name string) []string {
 // It returns nil unless the change sets a finite retention.ms.
 func (c ConfigChange) BeyondRetention(s ConfigState, now time.Time) *Trim {
 	values := changedValues{c, s.Values}
-	if c.Resource.Type != kmsg.ConfigResourceTypeTopic || !values.changes(retentionMS) {
+	const retentionMS = "retention.ms"
+	if c.Resource.Type != kmsg.ConfigResourceTypeTopic || !values.Changes(retentionMS) {
 		return nil
 	}
-	ms, err := strconv.ParseInt(values.after(retentionMS), 10, 64)
+	ms, err := strconv.ParseInt(values.After(retentionMS), 10, 64)
 	if err != nil || ms < 0 {
 		return nil
 	}

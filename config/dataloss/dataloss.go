@@ -1,4 +1,6 @@
-package admin
+// Package dataloss says which changes of settings can delete records. The commands warn before such a change, and the brokers
+// refuse it for a protected topic.
+package dataloss
 
 import (
 	"strconv"
@@ -10,20 +12,68 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
-// lossRule says when a change of one setting can delete records.
-type lossRule struct {
+// Unknown stands for a value that the brokers do not show. The rules assume the worst of it.
+const Unknown = "?"
+
+// Values are the settings of one resource around a change. They are in lower case, and may be Unknown.
+type Values interface {
+	Changes(name string) bool
+	Before(name string) string
+	After(name string) string
+}
+
+// Find returns the settings whose change can delete records, each with its effect, such as "deletes older records".
+func Find(kind kmsg.ConfigResourceType, values Values) map[string]string {
+	losses := map[string]string{}
+	for _, r := range rules {
+		name := r.nameFor(kind)
+		if name == "" || !values.Changes(name) {
+			continue
+		}
+		// The cleanup policy matters only for a topic. A broker's value is the default for topics with any policy.
+		applies := kind != kmsg.ConfigResourceTypeTopic || r.policy == "" || mayHave(values.After(cleanupPolicy), r.policy)
+		if applies && r.loses(values.Before(name), values.After(name)) {
+			losses[name] = r.effect
+		}
+	}
+	return losses
+}
+
+// Defaults returns the names of the topic settings that decide which records stay. Each has the name of the broker setting that is
+// its default, or "".
+func Defaults() map[string]string {
+	names := map[string]string{}
+	for _, r := range rules {
+		if r.topic != "" {
+			names[r.topic] = r.broker
+		}
+	}
+	return names
+}
+
+// OfMirrorNote returns the effect of a change of a broker setting, if that is the note which says which retention a mirror obeys.
+// Otherwise it returns "". The name of such a note contains that of its mirror, so Find cannot know it.
+func OfMirrorNote(name string, isRemoved bool) string {
+	switch {
+	case !mirrorconfig.IsRulesNote(name):
+		return ""
+	case isRemoved:
+		return "deletes the copies beyond the mirror's own retention"
+	}
+	return "deletes the copies of records that the source has deleted"
+}
+
+// rule says when a change of one setting can delete records.
+type rule struct {
 	topic, broker, group string // the names of the setting
 	policy               string // the setting has an effect only with this cleanup policy
-	// loses gets the values in lower case. Either may be unknownValue.
+	// loses gets the values in lower case. Either may be Unknown.
 	loses  func(before, after string) bool
 	effect string
 }
 
-// unknownValue stands for a value that the brokers do not show.
-const unknownValue = "?"
-
 // nameFor returns the setting's name for a type of resource, or "" if that type lacks it.
-func (r lossRule) nameFor(kind kmsg.ConfigResourceType) string {
+func (r rule) nameFor(kind kmsg.ConfigResourceType) string {
 	switch kind {
 	case kmsg.ConfigResourceTypeTopic:
 		return r.topic
@@ -35,14 +85,11 @@ func (r lossRule) nameFor(kind kmsg.ConfigResourceType) string {
 	return ""
 }
 
-const (
-	cleanupPolicy = "cleanup.policy"
-	retentionMS   = "retention.ms"
-)
+const cleanupPolicy = "cleanup.policy"
 
-// lossRules has the settings that decide which records stay.
-var lossRules = []lossRule{
-	{topic: retentionMS, broker: "log.retention.ms", policy: "delete", loses: limitShrinks, effect: "deletes older records"},
+// rules has the settings that decide which records stay.
+var rules = []rule{
+	{topic: "retention.ms", broker: "log.retention.ms", policy: "delete", loses: limitShrinks, effect: "deletes older records"},
 	{
 		topic:  "retention.bytes",
 		broker: "log.retention.bytes",
@@ -76,23 +123,6 @@ var lossRules = []lossRule{
 	{group: groupconfig.MessageTTL, loses: ttlShrinks, effect: "gives up older jobs"},
 	{group: groupconfig.DeadLetterTopic, loses: isCleared, effect: "drops failed jobs without dead letters"},
 	{group: groupconfig.CopyRecord, loses: mayGain("false"), effect: "leaves the content of jobs out of their dead letters"},
-}
-
-// mirrorNoteRules returns a rule for each note in the change that says which retention a mirror obeys. The name of such a note
-// contains that of its mirror, so lossRules cannot list it.
-func (c ConfigChange) mirrorNoteRules() (rules []lossRule) {
-	differs := func(before, after string) bool { return before != after || after == unknownValue }
-	for _, p := range c.Set {
-		if mirrorconfig.IsRulesNote(p.Name) {
-			rules = append(rules, lossRule{broker: p.Name, loses: differs, effect: "deletes the copies of records that the source has deleted"})
-		}
-	}
-	for _, name := range c.Remove {
-		if mirrorconfig.IsRulesNote(name) {
-			rules = append(rules, lossRule{broker: name, loses: differs, effect: "deletes the copies beyond the mirror's own retention"})
-		}
-	}
-	return rules
 }
 
 // limitShrinks is the test for a limit where a negative number means unlimited.
@@ -129,12 +159,12 @@ func mayGain(word string) func(before, after string) bool {
 	return func(before, after string) bool { return mayHave(after, word) && !strings.Contains(before, word) }
 }
 
-func mayHave(value, word string) bool { return value == unknownValue || strings.Contains(value, word) }
+func mayHave(value, word string) bool { return value == Unknown || strings.Contains(value, word) }
 
 // becomesTrue is like mayGain("true"), but an unknown new value is no danger. It is for a setting whose default is always false.
 func becomesTrue(before, after string) bool { return before != "true" && after == "true" }
 
 // isCleared is the test for a setting that may have had a value, and may have none afterwards.
 func isCleared(before, after string) bool {
-	return before != "" && (after == "" || after == unknownValue)
+	return before != "" && (after == "" || after == Unknown)
 }
