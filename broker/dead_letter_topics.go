@@ -54,7 +54,7 @@ func (d deadLetterTopics) prepare(ctx context.Context, topic, source string) err
 // (copytopic.Names) of its source, so that it is as durable. If fewer brokers are alive than the source has replicas, the request
 // fails and the dead letters wait.
 func (d deadLetterTopics) requestFor(ctx context.Context, topic, source string) (topics.CreateRequest, error) {
-	request := topics.CreateRequest{Name: topic, Partitions: -1} // -1: the default number
+	request := topics.CreateRequest{Name: topic, Partitions: -1, ByBroker: true} // -1: the default number
 	t, known := d.view.Snapshot().Topic(source)
 	if !known || len(t.Partitions) == 0 {
 		return request, fmt.Errorf("topic %s: %w", source, kerr.UnknownTopicOrPartition)

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/config/ruleconfig"
 )
 
 // This file describes the configuration for DescribeConfigs. topicTable and brokerTable list the known properties. A broker
@@ -132,7 +134,7 @@ func (l *layers) describe(name string) Entry {
 }
 
 // describedAs returns the definition that DescribeConfigs shows for a property, or nil if it is unknown. As in Kafka, an unlisted
-// property counts as unknown. Only a property of brokerTable can be shown as writable.
+// property counts as unknown.
 func (l *layers) describedAs(name string) (p *property, isReadOnly bool) {
 	if listed := brokerTable.byName[name]; listed != nil && !listed.unlisted {
 		return listed, listed.mode == readOnly
@@ -142,6 +144,9 @@ func (l *layers) describedAs(name string) (p *property, isReadOnly bool) {
 	}
 	if _, isOfMirror := l.current.Mirrors[name]; isOfMirror {
 		return mirrorProperty(name), true
+	}
+	if _, isForAll := l.cluster[name]; isForAll && ruleconfig.IsSetting(name) {
+		return &topicRuleProperty, false
 	}
 	return dynamicOnly.byName[name], true // a property that cannot be set in the file, or nil
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/config/ruleconfig"
 )
 
 // This file decides which properties can change while the broker runs, as Kafka 3.9 does. The type layers merges server.properties
@@ -51,6 +52,9 @@ func (e *dynamicError) Error() string {
 func (l *layers) checkDynamic(name, value string, forOneBroker bool) error {
 	if afterListener, ok := listenerOverride(name); ok {
 		return l.checkForListener(name, afterListener, value, forOneBroker)
+	}
+	if ruleconfig.IsSetting(name) && forOneBroker {
+		return errRuleIsForAll(name)
 	}
 	p := brokerTable.byName[name]
 	isReadOnly := p != nil && p.mode == readOnly

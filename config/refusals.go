@@ -22,6 +22,9 @@ func (b *Broker) checkAllSupported(given map[string]string, v values) error {
 		if err := b.checkOneSupported(name, given[name], v); err != nil {
 			wrong = append(wrong, err.Error())
 		}
+		if err := checkNoRule(name, given[name]); err != nil {
+			wrong = append(wrong, err.Error())
+		}
 	}
 	if len(wrong) > 0 {
 		return errors.New(strings.Join(wrong, "; "))

@@ -3,6 +3,7 @@ package config
 import (
 	"slices"
 
+	"github.com/gracchus-mq/gracchus/config/ruleconfig"
 	"github.com/gracchus-mq/gracchus/protocol/fault"
 )
 
@@ -33,6 +34,9 @@ var ownProperties = []property{
 		doc: "The broker creates these topics before it is ready: orders:3 with 3 partitions, orders:3:2 with 2 replicas, " +
 			"or orders:3:2:compact:segment.ms=60000 with a cleanup policy and more configurations. " +
 			"Topics that exist stay as they are."},
+	{name: ruleconfig.NamePattern, kind: kindString, value: "", mode: clusterWide, own: true,
+		doc: "The whole name of each new topic must match this regular expression. If it is empty, all names are allowed. " +
+			"Like the rules for topics, it can be set only while the cluster runs, and only for all brokers."},
 	{name: scramUsers, kind: kindPassword, value: null, own: true,
 		doc: "The broker sets the SCRAM passwords of these users at each start: alice=secret,bob=other. " +
 			"Write a comma as %2C and a percent sign as %25."},

@@ -339,8 +339,8 @@ var protocols = []struct {
 	}},
 	{name: "RequestTopicDeletion", setup: createTopic, asController: func(f *fixture, claim Claim) {
 		f.ok(f.c.Topics.RequestDeletion(f.ctx, "t"))
-		if r := f.node("/admin/delete_topics/t"); r.Data != nil {
-			f.Errorf("the deletion request has data %q, want null", r.Data)
+		if r := f.node("/admin/delete_topics/t"); string(r.Data) != `{"version":1,"checked":true}` {
+			f.Errorf("the deletion request has data %q, want the mark of a checked request", r.Data)
 		}
 		topics, err := f.c.Topics.DeletionRequests(f.ctx, nil)
 		if err != nil || len(topics) != 1 || topics[0] != "t" {

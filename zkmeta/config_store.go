@@ -39,6 +39,20 @@ func (s *Configs) Sync(ctx context.Context) error {
 	return err
 }
 
+// LastChange returns the zxid of the last change of a configuration, or 0 if the entity has none. Like Sync, it makes later reads see
+// all earlier changes.
+func (s *Configs) LastChange(ctx context.Context, entity ConfigEntity) (zxid int64, err error) {
+	results := s.zk.Do(ctx, s.session, session.Sync("/"), session.Exists(entity.Path(), nil))
+	synced, found := results[0], results[1]
+	switch {
+	case synced.Err != nil:
+		return 0, synced.Err
+	case errors.Is(found.Err, session.ErrNoNode):
+		return 0, nil
+	}
+	return found.Stat.Mzxid, found.Err
+}
+
 // ConfigEntry is the configuration of one entity.
 type ConfigEntry struct {
 	Entity ConfigEntity

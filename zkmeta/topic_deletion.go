@@ -24,10 +24,10 @@ func (s *Topics) RequestDeletion(ctx context.Context, topic string) error {
 	}
 	if err == nil {
 		done := s.journals.deletionRequests.creating(topic)
-		err = s.ensurePath(ctx, DeleteTopicPath(topic))
+		err = s.createRecursive(ctx, DeleteTopicPath(topic), []byte(checkedDeletion))
 		done()
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, session.ErrNodeExists) {
 		return fmt.Errorf("delete topic %s: %w", topic, err)
 	}
 	return nil
@@ -45,6 +45,15 @@ func (s *Topics) DeletionRequested(ctx context.Context, topic string) (bool, err
 	return true, nil
 }
 
+// DeletionWasChecked reports whether the request to delete a topic comes from RequestDeletion.
+func (s *Topics) DeletionWasChecked(ctx context.Context, topic string) (bool, error) {
+	r, _, err := s.getOrWatch(ctx, DeleteTopicPath(topic), nil)
+	if err != nil {
+		return false, fmt.Errorf("read the request to delete topic %s: %w", topic, err)
+	}
+	return string(r.Data) == checkedDeletion, nil
+}
+
 // DeletionRequests lists the topics that are to be deleted, sorted. w fires when a
 // request is added or finished.
 func (s *Topics) DeletionRequests(ctx context.Context, w *session.Watch) ([]string, error) {
@@ -57,7 +66,7 @@ func (s *Topics) DeletionRequests(ctx context.Context, w *session.Watch) ([]stri
 }
 
 // DropDeletionRequests removes requests without deleting the topics, as the controller.
-// It is for topics that do not exist, and for all topics if deletion is disabled.
+// It is for topics that do not exist or are protected, and for all topics if deletion is disabled.
 func (f *Fenced) DropDeletionRequests(ctx context.Context, topics []string) error {
 	err := f.deleteAll(ctx, pathsBelow(DeleteTopicsPath, topics))
 	for _, topic := range topics {

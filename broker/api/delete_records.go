@@ -28,11 +28,11 @@ func (h *replicaHandlers) deleteRecords(
 	// Delete from all partitions first. Then one write saves all log start offsets, and one wait
 	// covers all other replicas.
 	var deleted []deletedRecords
-	allowed := authorizeAll(r, acl.Delete, acl.Topic, req.Topics, func(t *kmsg.DeleteRecordsRequestTopic) string { return t.Topic })
+	refusals := h.trimRefusals(ctx, r, req.Topics)
 	for i, t := range req.Topics {
 		for _, q := range t.Partitions {
-			if !allowed.Allows(i) {
-				deleted = append(deleted, deletedRecords{err: kerr.TopicAuthorizationFailed})
+			if refusals[i] != nil {
+				deleted = append(deleted, deletedRecords{err: refusals[i]})
 				continue
 			}
 			deleted = append(deleted, h.deleteBefore(protocol.TopicPartition{Topic: t.Topic, Partition: q.Partition}, q.Offset))
@@ -59,6 +59,29 @@ func (h *replicaHandlers) deleteRecords(
 		resp.Topics = append(resp.Topics, out)
 	}
 	return nil
+}
+
+// trimRefusals returns an error for each topic that the sender may not trim, or that a rule protects. The others get nil.
+func (h *replicaHandlers) trimRefusals(ctx context.Context, r *server.Request, topics []kmsg.DeleteRecordsRequestTopic) []error {
+	allowed := authorizeAll(r, acl.Delete, acl.Topic, topics, func(t *kmsg.DeleteRecordsRequestTopic) string { return t.Topic })
+	refusals := make([]error, len(topics))
+	var names []string
+	var places []int // the index of each name in topics
+	for i, t := range topics {
+		if !allowed.Allows(i) {
+			refusals[i] = kerr.TopicAuthorizationFailed
+			continue
+		}
+		names = append(names, t.Topic)
+		places = append(places, i)
+	}
+	if len(names) == 0 {
+		return refusals
+	}
+	for k, err := range h.topics.CheckTrim(ctx, names) {
+		refusals[places[k]] = err
+	}
+	return refusals
 }
 
 func (h *replicaHandlers) deleteBefore(tp protocol.TopicPartition, offset int64) (d deletedRecords) {

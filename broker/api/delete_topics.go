@@ -65,9 +65,8 @@ func (h *topicHandlers) deleteTopics(
 	for i, err := range errs {
 		for _, place := range places[names[i]] {
 			resp.Topics[place].ErrorCode = h.codes.of(err)
-			// Kafka sends no text with its errors here. This error is our own, and needs one: it refuses to delete the internal
-			// topic that lists the segments in tiered storage.
-			if errors.Is(err, topics.ErrListsSegments) {
+			// Kafka sends no text with its errors here. These errors are our own, and need one.
+			if errors.Is(err, topics.ErrListsSegments) || errors.Is(err, kerr.PolicyViolation) {
 				resp.Topics[place].ErrorMessage = new(err.Error())
 			}
 		}

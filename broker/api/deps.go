@@ -159,6 +159,7 @@ type Topics interface {
 	AutoCreate(ctx context.Context, name string) error
 	Delete(ctx context.Context, names []string, timeout time.Duration) []error
 	CreatePartitions(ctx context.Context, requests []topics.CreatePartitionsRequest, timeout time.Duration, validateOnly bool) []error
+	CheckTrim(ctx context.Context, names []string) []error
 	Configs(ctx context.Context, topics []string) ([]zkmeta.ConfigEntry, error)
 	AlterConfigs(ctx context.Context, topic string, values []topics.ConfigOp, rights topics.RelayRights, validateOnly bool) error
 	IncrementalAlterConfigs(ctx context.Context, topic string, ops []topics.ConfigOp, rights topics.RelayRights, validateOnly bool) error

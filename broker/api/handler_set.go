@@ -81,7 +81,7 @@ func (h *handlerSet) buildRecordHandlers(d *Deps, codes errorCodes, sessions *fe
 		settings: d.Settings,
 		codes:    codes,
 	}
-	h.replicas = &replicaHandlers{replicas: d.Replicas, store: d.Store, codes: codes}
+	h.replicas = &replicaHandlers{replicas: d.Replicas, store: d.Store, topics: d.Topics, codes: codes}
 	h.replicas.searches.Limit = d.RemoteSearchBytes
 }
 

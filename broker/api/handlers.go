@@ -105,6 +105,7 @@ type controllerHandlers struct {
 type replicaHandlers struct {
 	replicas *replica.Replicas
 	store    *storage.Store
+	topics   Topics
 	searches budget.Memory // the memory of the ListOffsets requests that wait for tiered storage
 	codes    errorCodes
 }

@@ -70,6 +70,11 @@ func (x *deleter) readRequests() error {
 			toDelete = append(toDelete, topic)
 		}
 	}
+	toDelete, protected, err := x.withoutProtected(toDelete)
+	if err != nil {
+		return err
+	}
+	drop = append(drop, protected...)
 	if err := x.mover.endMovesOfDeleted(toDelete); err != nil {
 		return err
 	}
@@ -84,9 +89,39 @@ func (x *deleter) readRequests() error {
 	if len(drop) == 0 {
 		return nil
 	}
-	x.logger.Debug("dropping requests to delete topics that do not exist, or because delete.topic.enable is false",
+	x.logger.Debug("dropping requests to delete topics that do not exist or are protected, or because delete.topic.enable is false",
 		"topics", drop, "delete.topic.enable", enabled)
 	return x.fenced.DropDeletionRequests(x.ctx, drop)
+}
+
+// withoutProtected returns the topics that may be deleted, and the names of those that a rule protects. Old tools write their
+// requests to ZooKeeper, so no broker has checked these. A request that a broker has checked stays valid under a later rule, because
+// an earlier controller may have deleted some of the replicas already.
+func (x *deleter) withoutProtected(requested []*topic) (allowed []*topic, protected []string, err error) {
+	if len(requested) == 0 {
+		return nil, nil, nil
+	}
+	rules, err := x.rules.Current(x.ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, topic := range requested {
+		refusal := rules.CheckDeletion(topic.name)
+		isAllowed := refusal == nil
+		if !isAllowed {
+			isAllowed, err = x.zk.Topics.DeletionWasChecked(x.ctx, topic.name)
+			if err != nil {
+				return nil, nil, err
+			}
+		}
+		if isAllowed {
+			allowed = append(allowed, topic)
+			continue
+		}
+		x.logger.Warn("refused a request in ZooKeeper to delete a topic", "topic", topic.name, "err", refusal)
+		protected = append(protected, topic.name)
+	}
+	return allowed, protected, nil
 }
 
 // resume advances the deletions that have changed as far as possible.

@@ -30,7 +30,7 @@ const awaitMovesTimeout = 2 * time.Second
 // even under another controller.
 //
 // The results have the order of requests. An error has Kafka's message and wraps kerr.InvalidReplicaAssignment,
-// kerr.UnknownTopicOrPartition (also if the topic is being deleted), kerr.InvalidReplicationFactor or
+// kerr.UnknownTopicOrPartition (also if the topic is being deleted), kerr.InvalidReplicationFactor, kerr.PolicyViolation or
 // kerr.NoReassignmentInProgress. Nothing has changed for that partition then.
 //
 // The error of the whole request is kerr.NotController or the error of ctx. A part of the request may have been accepted in

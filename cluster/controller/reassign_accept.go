@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/cluster/topicrules"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -40,7 +41,11 @@ type plannedMove struct {
 // once, and then starts the moves in memory. It runs in the controller's event loop.
 func (m *mover) reassign(requests []Reassignment, source requestSource) ([]error, error) {
 	defer m.requestSizer.recordStep(len(requests), time.Now()) // measures this batch, to size the next one
-	plans, errs := m.planMoves(requests, source)
+	rules, err := m.rulesFor(requests)
+	if err != nil {
+		return nil, err
+	}
+	plans, errs := m.planMoves(requests, source, rules)
 	assignments := newAssignments{}
 	for _, plan := range plans {
 		assignments.add(plan.p, plan.next)
@@ -66,12 +71,27 @@ func (m *mover) reassign(requests []Reassignment, source requestSource) ([]error
 	return errs, nil
 }
 
+// rulesFor returns the rules for topics that the requests must obey. Most moves keep the number of replicas, and need no rules.
+func (m *mover) rulesFor(requests []Reassignment) (*topicrules.Set, error) {
+	changesFactor := func(r Reassignment) bool {
+		p, known := m.st.partition(r.TopicPartition)
+		return known && r.Replicas != nil && len(r.Replicas) != p.replicationFactor()
+	}
+	if !slices.ContainsFunc(requests, changesFactor) {
+		return &topicrules.Set{}, nil
+	}
+	return m.rules.Current(m.ctx)
+}
+
+// replicationFactor returns the number of replicas. During a move, it is that of the move's target.
+func (p *partition) replicationFactor() int { return len(p.withoutAbandoned().Target()) }
+
 // planMoves returns a plan for each valid request that changes something. errs has an error or nil for every request.
-func (m *mover) planMoves(requests []Reassignment, source requestSource) (plans []plannedMove, errs []error) {
+func (m *mover) planMoves(requests []Reassignment, source requestSource, rules *topicrules.Set) (plans []plannedMove, errs []error) {
 	plans = make([]plannedMove, 0, len(requests))
 	errs = make([]error, len(requests))
 	for i, r := range requests {
-		p, err := m.partitionToMove(r, source)
+		p, err := m.partitionToMove(r, source, rules)
 		if err != nil {
 			errs[i] = err
 			continue
@@ -92,7 +112,7 @@ var errNotReassigning = fmt.Errorf("No partition reassignment is in progress.: %
 
 // partitionToMove returns the partition of a valid request. The checks have the order of those of
 // Kafka's controller.
-func (m *mover) partitionToMove(r Reassignment, source requestSource) (*partition, error) {
+func (m *mover) partitionToMove(r Reassignment, source requestSource, rules *topicrules.Set) (*partition, error) {
 	p, known := m.st.partition(r.TopicPartition)
 	if r.Replicas == nil { // a cancellation
 		if !known || !p.withoutAbandoned().Reassigning() {
@@ -104,9 +124,15 @@ func (m *mover) partitionToMove(r Reassignment, source requestSource) (*partitio
 	if !known || p.status == statusDeleting {
 		return nil, errUnknownPartition
 	}
-	factor := len(p.withoutAbandoned().Target()) // the replication factor; during a move, that of the move's target
-	if r.KeepFactor && r.Replicas != nil && len(r.Replicas) != factor {
+	factor := p.replicationFactor()
+	if r.Replicas == nil || len(r.Replicas) == factor {
+		return p, nil
+	}
+	if r.KeepFactor {
 		return nil, apierror.New(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d", factor, len(r.Replicas))
+	}
+	if err := rules.CheckBounds(topicrules.Change{To: topicrules.Topic{Name: r.Topic, Replicas: len(r.Replicas)}}); err != nil {
+		return nil, err
 	}
 	return p, nil
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -49,6 +50,7 @@ type shared struct {
 
 	claim  zkmeta.Claim   // identifies the election that began this term: the controller epoch and the session
 	zk     *zkmeta.Client // bound to the claim's session
+	rules  *dynconfig.TopicRules
 	fenced *zkmeta.Fenced // its writes fail after the next election
 	ctx    context.Context
 	wg     sync.WaitGroup // the outboxes' goroutines and the log end queries
@@ -72,6 +74,7 @@ func newTerm(l *loop, claim zkmeta.Claim) *term {
 		fenced:        l.zk.Fenced(claim),
 		ctx:           ctx,
 	}
+	s.rules = dynconfig.NewTopicRules(s.zk.Configs, l.cfg.Settings)
 	t := &term{shared: s, cancel: cancel, active: &l.c.active}
 	t.writer = stateWriter{shared: s}
 	t.elector = elector{shared: s, writer: &t.writer, queries: map[protocol.TopicPartition]bool{}}

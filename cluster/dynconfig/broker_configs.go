@@ -9,8 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/cluster/topicrules"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/config/ruleconfig"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -23,15 +26,34 @@ type BrokerConfigs struct {
 	BrokerID  int32
 	// CheckMirrors checks a change of the settings of mirrors. If it is nil, such changes are refused.
 	CheckMirrors func(ctx context.Context, before, after map[string]string) error
+	// CheckInherited checks what a change does to the topics that rules cover. Optional.
+	CheckInherited func(context.Context, BrokerChange) error
+}
+
+// BrokerChange is a change of one dynamic broker configuration.
+type BrokerChange struct {
+	Before, After map[string]string
+	ForAll        bool
+}
+
+// Names returns the settings that the change adds, alters or removes, sorted.
+func (c BrokerChange) Names() []string {
+	all := slices.Concat(slices.Collect(maps.Keys(c.Before)), slices.Collect(maps.Keys(c.After)))
+	return lists.Filter(lists.Distinct(all), func(name string) bool {
+		was, had := c.Before[name]
+		is, has := c.After[name]
+		return had != has || was != is
+	})
 }
 
 // Alter replaces the dynamic configuration of this broker, or the defaults for all brokers, and notifies
-// the brokers. The error is kerr.InvalidRequest with Kafka's message, kerr.InvalidConfig if tiered topics would be
-// compacted, or kerr.NotController while the cluster has no controller.
+// the brokers. The error is kerr.InvalidRequest with Kafka's message, kerr.InvalidConfig for a wrong rule or if tiered topics
+// would be compacted, kerr.PolicyViolation, or kerr.NotController while the cluster has no controller.
 func (b *BrokerConfigs) Alter(ctx context.Context, forAll bool, values []Op, validateOnly bool) error {
 	return b.update(ctx, forAll, values, func(stored map[string]string, encrypted []Op) error {
 		// The settings of mirrors must survive the replacement. The request may leave them out or repeat them, but not change them.
 		existing := mirrorconfig.ClusterSettings(stored)
+		before := maps.Clone(stored)
 		Replace(stored, encrypted) // changes stored
 		requested := mirrorconfig.ClusterSettings(stored)
 		for name, value := range requested {
@@ -40,8 +62,19 @@ func (b *BrokerConfigs) Alter(ctx context.Context, forAll bool, values []Op, val
 			}
 		}
 		maps.Copy(stored, existing)
+		keepTopicRules(BrokerChange{Before: before, After: stored})
 		return nil
 	}, validateOnly)
+}
+
+// keepTopicRules puts the rules for topics back into a replacement that comes from a tool which does not know them. Such a
+// replacement has no rule, and changes something else. The kafka-configs of Kafka 3 sends replacements too. It repeats all settings
+// that are to stay, so it can still remove the last rule.
+func keepTopicRules(c BrokerChange) {
+	isOther := func(name string) bool { return !ruleconfig.IsSetting(name) }
+	if len(ruleconfig.Select(c.After)) == 0 && slices.ContainsFunc(c.Names(), isOther) {
+		maps.Copy(c.After, ruleconfig.Select(c.Before))
+	}
 }
 
 // IncrementalAlter makes single changes (KIP-339). Errors are those of Alter.
@@ -83,7 +116,10 @@ func (b *BrokerConfigs) update(ctx context.Context, forAll bool, ops []Op,
 		if err := b.checkMirrors(ctx, mirrorconfig.ClusterSettings(before), mirrorconfig.ClusterSettings(stored), forAll); err != nil {
 			return apierror.New(kerr.InvalidRequest, "Invalid settings of a mirror: %v", err)
 		}
-		return b.checkTieredTopics(ctx, before, stored, forAll)
+		if err := b.checkTieredTopics(ctx, before, stored, forAll); err != nil {
+			return err
+		}
+		return b.checkTopicRules(ctx, BrokerChange{Before: before, After: stored, ForAll: forAll})
 	}
 	if err := Update(ctx, b.ZooKeeper, entity, editAndValidate, validateOnly); err != nil {
 		return err
@@ -93,6 +129,17 @@ func (b *BrokerConfigs) update(ctx context.Context, forAll bool, ops []Op,
 	}
 	// Notify the brokers even if no value has changed, because the TLS files may have changed.
 	return b.ZooKeeper.Notify(ctx, entity)
+}
+
+// checkTopicRules refuses a rule with a mistake, and a change that the existing rules forbid.
+func (b *BrokerConfigs) checkTopicRules(ctx context.Context, c BrokerChange) error {
+	if err := topicrules.CheckEdit(c.Before, c.After, c.Names()); err != nil {
+		return apierror.New(kerr.InvalidConfig, "Invalid rule for topics: %v", err)
+	}
+	if b.CheckInherited == nil {
+		return nil
+	}
+	return b.CheckInherited(ctx, c)
 }
 
 // checkMirrors checks a change of the definitions of mirrors. before and after have only those settings, and are nil if there

@@ -28,7 +28,7 @@ func (m *Manager) Configs(ctx context.Context, topics []string) ([]zkmeta.Config
 
 // AlterConfigs replaces the overrides of a topic and notifies all brokers. Null values are left out. The function rights checks that
 // the client is allowed to change the settings of a relay topic. The error wraps kerr.UnknownTopicOrPartition, kerr.InvalidConfig,
-// the error that rights has returned, or kerr.NotController while the cluster has no controller.
+// kerr.PolicyViolation, the error that rights has returned, or kerr.NotController while the cluster has no controller.
 func (m *Manager) AlterConfigs(ctx context.Context, topic string, values []ConfigOp, rights RelayRights, validateOnly bool) error {
 	replace := func(overrides map[string]string) error {
 		dynconfig.Replace(overrides, values)
@@ -36,7 +36,7 @@ func (m *Manager) AlterConfigs(ctx context.Context, topic string, values []Confi
 	}
 	const replacesAll = true
 	edit := m.guardMirrorSettings(ctx, topic, replacesAll, replace)
-	return m.updateConfigs(ctx, topic, edit, rights, validateOnly)
+	return m.updateConfigs(ctx, topic, edit, updateOptions{rights: rights, validateOnly: validateOnly})
 }
 
 // IncrementalAlterConfigs applies single changes to the overrides of a topic (KIP-339) and
@@ -45,14 +45,19 @@ func (m *Manager) IncrementalAlterConfigs(ctx context.Context, topic string, ops
 	apply := func(overrides map[string]string) error { return dynconfig.ApplyToTopic(overrides, ops) }
 	const replacesAll = false
 	edit := m.guardMirrorSettings(ctx, topic, replacesAll, apply)
-	return m.updateConfigs(ctx, topic, edit, rights, validateOnly)
+	return m.updateConfigs(ctx, topic, edit, updateOptions{rights: rights, validateOnly: validateOnly})
+}
+
+// updateOptions says who changes the overrides of a topic.
+type updateOptions struct {
+	rights       RelayRights // those of the client
+	validateOnly bool
+	forMirror    bool // a copy must follow its source, so the rules for topics do not apply
 }
 
 // updateConfigs lets edit change the overrides of a topic, and validates the result. Unless validateOnly is set, it stores
 // the result and notifies all brokers.
-func (m *Manager) updateConfigs(ctx context.Context, topic string, edit func(overrides map[string]string) error,
-	rights RelayRights, validateOnly bool,
-) error {
+func (m *Manager) updateConfigs(ctx context.Context, topic string, edit func(overrides map[string]string) error, opts updateOptions) error {
 	if topic == "" {
 		return apierror.New(kerr.InvalidRequest, "Default topic resources are not allowed.")
 	}
@@ -66,7 +71,7 @@ func (m *Manager) updateConfigs(ctx context.Context, topic string, edit func(ove
 	}
 	editAndCheck := func(overrides map[string]string) error {
 		// The function edit changes overrides in place, so change.after will have the new values.
-		change := overridesChange{topic: topic, before: maps.Clone(overrides), after: overrides, rights: rights}
+		change := overridesChange{topic: topic, before: maps.Clone(overrides), after: overrides, rights: opts.rights}
 		if err := edit(overrides); err != nil {
 			return err
 		}
@@ -74,13 +79,16 @@ func (m *Manager) updateConfigs(ctx context.Context, topic string, edit func(ove
 			return err
 		}
 		addFixedRelayValues(overrides) // a relay topic has fixed values, such as an unlimited retention
-		return nil
+		if opts.forMirror {
+			return nil
+		}
+		return m.checkSettingsByRules(ctx, found[0], change)
 	}
 	entity := zkmeta.TopicConfig(topic)
-	if err := dynconfig.Update(ctx, m.zk.Configs, entity, editAndCheck, validateOnly); err != nil {
+	if err := dynconfig.Update(ctx, m.zk.Configs, entity, editAndCheck, opts.validateOnly); err != nil {
 		return err
 	}
-	if validateOnly {
+	if opts.validateOnly {
 		return nil
 	}
 	m.cfg.Logger.Debug("configured a topic", "topic", topic)

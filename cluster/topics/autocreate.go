@@ -36,11 +36,11 @@ func (m *Manager) AutoCreate(ctx context.Context, name string) error {
 		return kerr.UnknownTopicOrPartition
 	}
 	const validateOnly = false
-	results := m.createBatch(ctx, []CreateRequest{m.autoCreateRequest(name)}, m.newTieringCheck(ctx), validateOnly)
+	results := m.createBatch(ctx, []CreateRequest{m.autoCreateRequest(name)}, m.newCreateOptions(ctx, validateOnly))
 	err := results[0].Err
-	// The name is valid, so it collides with another one. A Metadata response has no text that could say so.
-	if errors.Is(err, kerr.InvalidTopicException) && m.collisionLines.Allow() {
-		m.cfg.Logger.Warn("cannot create a topic for a client", "topic", name, "err", err, "suppressed", m.collisionLines.Suppressed())
+	collides := errors.Is(err, kerr.InvalidTopicException) // the name itself is valid
+	if collides || errors.Is(err, kerr.PolicyViolation) {
+		m.logRefusal("cannot create a topic for a client", name, err)
 	}
 	return err
 }

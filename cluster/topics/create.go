@@ -16,14 +16,14 @@ import (
 func (m *Manager) Create(ctx context.Context, requests []CreateRequest, timeout time.Duration, validateOnly bool) []CreateResult {
 	began := time.Now()
 	results := make([]CreateResult, 0, len(requests))
-	tiering := m.newTieringCheck(ctx) // asks the brokers at most once whether they have tiered storage
+	opts := m.newCreateOptions(ctx, validateOnly)
 	for left := requests; len(left) > 0; {
 		// No two names of a batch collide, so its topics can be created at the same time.
 		n := nextBatch(left)
-		results = append(results, m.createBatch(ctx, left[:n], tiering, validateOnly)...)
+		results = append(results, m.createBatch(ctx, left[:n], opts)...)
 		left = left[n:]
 	}
-	m.createRelayTopics(ctx, requests, results, validateOnly)
+	m.createRelayTopics(ctx, requests, results, opts)
 	if validateOnly {
 		return results
 	}
@@ -43,7 +43,7 @@ func (m *Manager) Create(ctx context.Context, requests []CreateRequest, timeout 
 
 // createRelayTopics creates the relay topics among requests, and fills in their results. A relay topic passes its records on to other
 // topics, its targets. It is created last, because the same request may create these targets.
-func (m *Manager) createRelayTopics(ctx context.Context, requests []CreateRequest, results []CreateResult, validateOnly bool) {
+func (m *Manager) createRelayTopics(ctx context.Context, requests []CreateRequest, results []CreateResult, opts createOptions) {
 	var relays []int
 	for i := range requests {
 		if requests[i].isRelay() {
@@ -55,26 +55,25 @@ func (m *Manager) createRelayTopics(ctx context.Context, requests []CreateReques
 	}
 	// With validateOnly, the targets are not really created. The map planned then lists the topics that would be created, so that
 	// they count as existing. Its value says whether the topic is a relay topic.
-	planned := map[string]bool{}
+	opts.planned = map[string]bool{}
 	for i, r := range results {
-		if validateOnly && r.Err == nil && !requests[i].isRelay() {
-			planned[r.Name] = false
+		if opts.validateOnly && r.Err == nil && !requests[i].isRelay() {
+			opts.planned[r.Name] = false
 		}
 	}
-	refresh := func() error { return m.collisions.refresh(ctx) }
+	opts.refreshNames = func() error { return m.collisions.refresh(ctx) }
 	for _, i := range relays {
-		opts := createOptions{validateOnly: validateOnly, refreshNames: refresh, tiering: m.newTieringCheck(ctx), planned: planned}
 		results[i] = m.createTopic(ctx, requests[i], opts)
-		if validateOnly && results[i].Err == nil {
-			planned[results[i].Name] = true
+		if opts.validateOnly && results[i].Err == nil {
+			opts.planned[results[i].Name] = true
 		}
 	}
 }
 
 // createBatch validates and writes topics at the same time. It leaves the results of relay topics empty.
-func (m *Manager) createBatch(ctx context.Context, requests []CreateRequest, tiering *tieringCheck, validateOnly bool) []CreateResult {
+func (m *Manager) createBatch(ctx context.Context, requests []CreateRequest, opts createOptions) []CreateResult {
 	results := make([]CreateResult, len(requests))
-	refresh := sync.OnceValue(func() error { return m.collisions.refresh(ctx) })
+	opts.refreshNames = sync.OnceValue(func() error { return m.collisions.refresh(ctx) })
 	defaults := m.settings.Broker().Topics.NumPartitions
 	partitions := func(i int) int {
 		switch r := &requests[i]; {
@@ -88,7 +87,7 @@ func (m *Manager) createBatch(ctx context.Context, requests []CreateRequest, tie
 	}
 	forEachByPartitions(len(requests), partitions, func(i int) {
 		if !requests[i].isRelay() {
-			results[i] = m.createTopic(ctx, requests[i], createOptions{validateOnly: validateOnly, refreshNames: refresh, tiering: tiering})
+			results[i] = m.createTopic(ctx, requests[i], opts)
 		}
 	})
 	return results

@@ -28,10 +28,11 @@ func (m *Manager) CreatePartitions(ctx context.Context, requests []CreatePartiti
 	firstNew := make([]int32, len(requests)) // the number of each topic's first new partition
 	// The brokers are read from ZooKeeper at most once for all topics.
 	registered := sync.OnceValues(func() ([]brokerMetadata, error) { return m.registeredBrokers(ctx) })
+	rules := m.newRuleCheck(ctx)
 	// The topics are handled concurrently, with a limit on the total partitions of the topics that are in progress.
 	partitions := func(i int) int { return int(requests[i].Count) }
 	forEachByPartitions(len(requests), partitions, func(i int) {
-		firstNew[i], errs[i] = m.createPartitions(ctx, requests[i], registered, validateOnly)
+		firstNew[i], errs[i] = m.createPartitions(ctx, requests[i], registered, rules, validateOnly)
 	})
 	if !validateOnly {
 		m.await(ctx, began, timeout, errs, func(s *cluster.Snapshot, i int) bool {
@@ -56,20 +57,31 @@ var errValidated = errors.New("validated")
 // createPartitions adds partitions to one topic, and returns the number of the first new one. registered returns the
 // registered brokers.
 func (m *Manager) createPartitions(ctx context.Context, req CreatePartitionsRequest,
-	registered func() ([]brokerMetadata, error), validateOnly bool,
+	registered func() ([]brokerMetadata, error), rules *ruleCheck, validateOnly bool,
 ) (first int32, err error) {
 	if err := m.checkMayGrow(ctx, req); err != nil {
+		return 0, err
+	}
+	overrides, err := m.zk.Configs.Get(ctx, zkmeta.TopicConfig(req.Name))
+	if err != nil {
+		return 0, err
+	}
+	if err := checkMirroredExpansion(req, overrides); err != nil {
 		return 0, err
 	}
 	brokers, err := registered()
 	if err != nil {
 		return 0, err
 	}
+	refusal := rules.checkGrowth(req, overrides)
 	counted := false // Update may call its function more than once, but the quota is taken only once
 	err = m.zk.Topics.Update(ctx, req.Name, func(t *zkmeta.TopicAssignment) error {
 		added, err := m.planPartitions(req, t.Partitions, brokers)
 		if err != nil {
 			return err
+		}
+		if refusal != nil { // it comes after Kafka's errors, such as that the topic has these partitions already
+			return refusal
 		}
 		if validateOnly {
 			return errValidated
@@ -122,11 +134,7 @@ func (m *Manager) checkMayGrow(ctx context.Context, req CreatePartitionsRequest)
 	if deleting {
 		return apierror.New(kerr.InvalidTopicException, "The topic is queued for deletion.")
 	}
-	// Relay topics (which route and delay records) and mirrored topics are allowed to grow only in certain states.
-	if err := m.checkRelayExpansion(ctx, req); err != nil {
-		return err
-	}
-	return m.checkMirroredExpansion(ctx, req)
+	return m.checkRelayExpansion(ctx, req) // a relay topic is allowed to grow only in certain states
 }
 
 // isValidPath reports whether a topic name can be part of a znode's path.

@@ -22,15 +22,24 @@ type createOptions struct {
 	validateOnly bool
 	refreshNames func() error  // updates the index that finds topics whose names differ only in "." and "_"
 	tiering      *tieringCheck // refuses a topic with tiered storage if brokers lack tiered storage
+	rules        *ruleCheck
 	// planned is for a relay topic, which passes its records on to other topics. With validateOnly, it has the topics that the same
 	// request would create. The value says whether they are relay topics themselves.
 	planned map[string]bool
+}
+
+// newCreateOptions returns the options of one request. Its checks ask ZooKeeper and the brokers at most once.
+func (m *Manager) newCreateOptions(ctx context.Context, validateOnly bool) createOptions {
+	return createOptions{validateOnly: validateOnly, tiering: m.newTieringCheck(ctx), rules: m.newRuleCheck(ctx)}
 }
 
 // createTopic validates and writes one topic.
 func (m *Manager) createTopic(ctx context.Context, req CreateRequest, opts createOptions) CreateResult {
 	result := CreateResult{Name: req.Name}
 	assignment, configs, err := m.plan(ctx, req, opts.refreshNames)
+	if err == nil {
+		err = m.checkNewByRules(ctx, req, assignment, configs, opts.rules)
+	}
 	if err == nil {
 		err = m.checkRelay(ctx, overridesChange{topic: req.Name, after: configs, rights: req.Rights, planned: opts.planned})
 	}
@@ -69,6 +78,22 @@ func (m *Manager) createTopic(ctx context.Context, req CreateRequest, opts creat
 		m.cfg.Logger.Debug("created a topic", "topic", req.Name, "id", topic.ID, "partitions", len(assignment), "configs", configs)
 	}
 	return result
+}
+
+// checkNewByRules judges a new topic by the rules for topics. A rule binds no existing topic, and applications that create their
+// topics at each start expect kerr.TopicAlreadyExists. The view may not have such a topic yet, so ZooKeeper decides.
+func (m *Manager) checkNewByRules(ctx context.Context, req CreateRequest, assignment [][]int32, configs map[string]string,
+	rules *ruleCheck,
+) error {
+	refusal := rules.checkNew(req, assignment, configs)
+	if !errors.Is(refusal, kerr.PolicyViolation) {
+		return refusal
+	}
+	found, err := m.zk.Topics.Assignments(ctx, []string{req.Name}, nil) // nil sets no watch
+	if err == nil && found[0].Err == nil {
+		return alreadyExists(req.Name)
+	}
+	return refusal
 }
 
 // plan validates a new topic, in the order of Kafka's checks, and assigns its replicas.

@@ -15,13 +15,15 @@ import (
 // It returns one error or nil for each name, in the same order. The errors include:
 //
 //   - kerr.UnknownTopicOrPartition.
+//   - kerr.PolicyViolation for a protected topic.
 //   - ErrListsSegments for the internal topic that lists the segments in tiered storage, while tiered topics exist.
 //   - kerr.RequestTimedOut if the deletion takes longer than timeout. With timeout <= 0, Delete does not wait, and every
 //     deletion that it has requested gets this error.
 func (m *Manager) Delete(ctx context.Context, names []string, timeout time.Duration) []error {
 	began := time.Now()
 	errs := make([]error, len(names))
-	forEach(len(names), func(i int) { errs[i] = m.deleteTopic(ctx, names[i]) })
+	rules := m.newRuleCheck(ctx)
+	forEach(len(names), func(i int) { errs[i] = m.deleteTopic(ctx, names[i], rules) })
 	m.await(ctx, began, timeout, errs, func(s *cluster.Snapshot, i int) bool {
 		_, exists := s.Topic(names[i])
 		return !exists
@@ -31,10 +33,14 @@ func (m *Manager) Delete(ctx context.Context, names []string, timeout time.Durat
 
 // deleteTopic requests one deletion. A topic that is not in this broker's view counts as unknown, although its znodes may
 // still be there. A deletion request for such a topic could hit a new topic of the same name.
-func (m *Manager) deleteTopic(ctx context.Context, name string) error {
+func (m *Manager) deleteTopic(ctx context.Context, name string, rules *ruleCheck) error {
 	topic, known := m.view.Snapshot().Topic(name)
 	if !known {
 		return kerr.UnknownTopicOrPartition
+	}
+	if err := rules.checkDeletion(name); err != nil {
+		m.logRefusal("refused to delete a topic", name, err)
+		return err
 	}
 	if err := m.checkMetadataDeletion(ctx, name); err != nil { // may return ErrListsSegments
 		return err

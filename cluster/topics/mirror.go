@@ -61,8 +61,7 @@ func (m *Manager) ConfigureMirrored(ctx context.Context, topic string, state mir
 		}
 		return edit(overrides)
 	}
-	const validateOnly = false
-	return m.updateConfigs(ctx, topic, editIfInState, nil, validateOnly) // nil: there is no client whose rights must be checked
+	return m.updateConfigs(ctx, topic, editIfInState, updateOptions{forMirror: true})
 }
 
 // checkNewMirrored applies the rules of mirrors to a new topic. A client's topic must have no mirror settings. A mirror's
@@ -106,11 +105,7 @@ func (m *Manager) checkMirroredTiering(ctx context.Context, topic string, id pro
 
 // checkMirroredExpansion checks a request for more partitions. A mirror may add them only to a topic that still follows its
 // source. A client is not allowed to add them to a fenced topic or to a copy.
-func (m *Manager) checkMirroredExpansion(ctx context.Context, req CreatePartitionsRequest) error {
-	configs, err := m.zk.Configs.Get(ctx, zkmeta.TopicConfig(req.Name))
-	if err != nil {
-		return err
-	}
+func checkMirroredExpansion(req CreatePartitionsRequest, configs map[string]string) error {
 	state := mirrorconfig.StateOf(configs)
 	switch {
 	case req.ForMirror && state != mirrorconfig.Following:

@@ -2,7 +2,9 @@
 // topics' znodes, which any broker may do. The controller sees the change, elects leaders,
 // and deletes replicas.
 //
-// Two kinds of topics have extra rules. The brokers pass the records of a relay topic on to other
+// It enforces the operator's rules for topics, which package topicrules explains.
+//
+// Two kinds of topics need further checks. The brokers pass the records of a relay topic on to other
 // topics. A mirror copies topics from another cluster, its source.
 package topics
 
@@ -55,10 +57,11 @@ type Manager struct {
 	zk         *zkmeta.Client
 	view       *cluster.View // this broker's cached metadata of the cluster
 	settings   *config.Settings
+	rules      *dynconfig.TopicRules
 	collisions *collisionIndex               // finds names that are too similar to those of existing topics
 	mirrors    atomic.Pointer[parsedMirrors] // caches the definitions of the mirrors, which are parsed from settings
 
-	collisionLines loglimit.Limit // for topics that AutoCreate refuses because their names collide
+	refusalLines loglimit.Limit // for logRefusal
 
 	mu       sync.Mutex
 	creating map[string]bool // the topics that are being created automatically; guarded by mu
@@ -84,6 +87,7 @@ func New(cfg Config, zk *zkmeta.Client, view *cluster.View, settings *config.Set
 		zk:         zk,
 		view:       view,
 		settings:   settings,
+		rules:      dynconfig.NewTopicRules(zk.Configs, settings),
 		collisions: newCollisionIndex(zk.Topics.NewList(), cfg.FilesIgnoreCase),
 		creating:   map[string]bool{},
 	}, nil
@@ -103,6 +107,7 @@ type CreateRequest struct {
 	Configs    []ConfigOp       // only their Name and Value are used
 	Rights     RelayRights      // authorizes the client if Configs describe a relay topic; nil allows everything
 	SourceID   protocol.TopicID // for a mirror's copy: the id of the original, which the copy gets too; otherwise zero
+	ByBroker   bool             // the broker needs the topic for its own work, so the rules for topics do not apply
 }
 
 // CreateResult describes a created topic, or with validateOnly, the topic that would be

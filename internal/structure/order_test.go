@@ -103,7 +103,7 @@ var layers = []string{
 	"cluster/dialer cluster/peer cluster/updatemetadata",
 	"cluster",
 	"cluster/dynconfig",
-	"cluster/feature",
+	"cluster/feature cluster/topicrules",
 
 	"zkmeta zkmeta/zkmetatest",
 	"zkmeta/session zkmeta/zkserver",
@@ -120,7 +120,8 @@ var layers = []string{
 	"security security/internal/javaregexp security/internal/pki security/jaas",
 
 	"config",
-	"config/copytopic config/groupconfig config/internal/imageenv config/internal/passwords config/internaltopic config/mirrorconfig config/relayconfig config/remoteconfig",
+	"config/dataloss",
+	"config/copytopic config/groupconfig config/internal/imageenv config/internal/passwords config/internaltopic config/mirrorconfig config/relayconfig config/remoteconfig config/ruleconfig",
 
 	"protocol/fault protocol/record",
 	"protocol",

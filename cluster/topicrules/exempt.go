@@ -1,0 +1,68 @@
+package topicrules
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/config/ruleconfig"
+	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// This file lists what topics need not obey, because their creator has no choice.
+
+// choosesName reports whether the creator of a topic is free to choose its name.
+func (t Topic) choosesName() bool {
+	takesDeadLetters := strings.EqualFold(strings.TrimSpace(t.Overrides[groupconfig.TopicEnable]), "true")
+	isNamedAfterQueue := takesDeadLetters && strings.HasPrefix(t.Name, groupconfig.DefaultDeadLetterPrefix)
+	return !protocol.IsOwnTopic(t.Name) && !t.isOfStreams() && !isNamedAfterQueue
+}
+
+// streamsSettings are the settings that Kafka Streams chooses for its internal topics.
+var streamsSettings = []string{"cleanup.policy", "retention.ms", "segment.bytes", "min.compaction.lag.ms", "message.timestamp.type"}
+
+// boundFor returns the part of a bound that the topic must obey, or nil.
+func (t Topic) boundFor(b *Bound) *Bound {
+	switch {
+	case protocol.IsOwnTopic(t.Name):
+		return nil
+	case mirrorconfig.StateOf(t.Overrides).IsCopy() && isFromSource(b.Subject):
+		return nil
+	case relayconfig.Enabled(t.Overrides) && relayconfig.Required()[b.Subject] != "":
+		return nil
+	case !t.isOfStreams():
+		return b
+	case slices.Contains(streamsSettings, b.Subject):
+		return nil
+	case b.Subject == ruleconfig.Partitions: // Streams needs as many as its input has, which may be older than the rule
+		return &Bound{Subject: b.Subject, Max: b.Max}
+	}
+	return b
+}
+
+// isFromSource reports whether a mirror's copy gets a subject from its source.
+func isFromSource(subject string) bool {
+	return subject == ruleconfig.Partitions || slices.Contains(mirrorconfig.CopiedSettings(), subject)
+}
+
+// Kafka Streams ends the names of its repartition topics in these ways. The second is for joins by a foreign key.
+var repartitionName = lazyregexp.New(`-repartition$|-(?i:subscription-(registration|response))(-\d+)?-topic$`)
+
+// isOfStreams reports whether Kafka Streams has created the topic for its own use.
+func (t Topic) isOfStreams() bool {
+	return t.isRepartition() || (t.hasStreamsSettings() && strings.HasSuffix(t.Name, "-changelog"))
+}
+
+// isRepartition reports whether the topic is a repartition topic. Streams gives it no retention, and trims what it has read.
+func (t Topic) isRepartition() bool {
+	return t.hasStreamsSettings() && repartitionName().MatchString(t.Name)
+}
+
+// hasStreamsSettings looks for two settings that Streams gives to each of its topics. They keep a topic from counting as one of
+// Streams by its name alone.
+func (t Topic) hasStreamsSettings() bool {
+	return t.Overrides["cleanup.policy"] != "" && t.Overrides["message.timestamp.type"] != ""
+}

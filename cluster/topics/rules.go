@@ -1,0 +1,132 @@
+package topics
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster/topicrules"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// This file enforces the rules for topics on the changes of single topics. Package topicrules has the rules themselves.
+
+// ruleCheck has the rules for all topics of one request. It reads them at their first use. It is safe for concurrent use.
+type ruleCheck struct {
+	rules    func() (*topicrules.Set, error)
+	defaults func() map[string]string // what topics inherit from this broker
+}
+
+func (m *Manager) newRuleCheck(ctx context.Context) *ruleCheck {
+	return &ruleCheck{
+		rules:    sync.OnceValues(func() (*topicrules.Set, error) { return m.rules.Current(ctx) }),
+		defaults: sync.OnceValue(m.ownDefaults),
+	}
+}
+
+// checkNew judges a topic that is about to be created.
+func (c *ruleCheck) checkNew(req CreateRequest, assignment [][]int32, overrides map[string]string) error {
+	isCopy := !req.SourceID.IsZero()
+	if req.ByBroker || isCopy || protocol.IsOwnTopic(req.Name) {
+		return nil
+	}
+	rules, err := c.rules()
+	if err != nil || rules.IsEmpty() {
+		return err
+	}
+	return rules.CheckNew(topicrules.Topic{
+		Name: req.Name, Partitions: len(assignment), Replicas: len(assignment[0]), Overrides: overrides, Defaults: c.defaults(),
+	})
+}
+
+// checkGrowth judges a request for more partitions.
+func (c *ruleCheck) checkGrowth(req CreatePartitionsRequest, overrides map[string]string) error {
+	if req.ForMirror {
+		return nil
+	}
+	rules, err := c.rules()
+	if err != nil {
+		return err
+	}
+	from := topicrules.Topic{Name: req.Name, Overrides: overrides}
+	to := from
+	to.Partitions = int(req.Count)
+	return rules.CheckBounds(topicrules.Change{From: from, To: to})
+}
+
+// checkDeletion returns an error if a topic is protected.
+func (c *ruleCheck) checkDeletion(topic string) error {
+	rules, err := c.rules()
+	if err != nil {
+		return err
+	}
+	return rules.CheckDeletion(topic)
+}
+
+// checkSettingsByRules judges a client's change of a topic's overrides. stored is the topic's znode.
+func (m *Manager) checkSettingsByRules(ctx context.Context, stored zkmeta.TopicEntry, c overridesChange) error {
+	rules, err := m.rules.Current(ctx)
+	if err != nil || rules.IsEmpty() {
+		return err
+	}
+	with := func(defaults map[string]string) topicrules.Change {
+		return topicrules.Change{
+			From: topicrules.Topic{Name: c.topic, Overrides: c.before, Defaults: defaults},
+			To:   topicrules.Topic{Name: c.topic, Overrides: c.after, Defaults: defaults},
+		}
+	}
+	if err := rules.CheckBounds(with(m.ownDefaults())); err != nil {
+		return err
+	}
+	protector := rules.Protector(c.topic)
+	var unknown map[string]string
+	if protector == nil || with(unknown).Loss() == "" { // then no default can make the change delete records
+		return nil
+	}
+	brokers, err := m.readBrokerLayers(ctx, replicasOf(stored))
+	if err != nil {
+		return err
+	}
+	for _, b := range brokers {
+		if loss := with(b.defaults()).Loss(); loss != "" {
+			return protector.Refuse(c.topic, b.explain(loss))
+		}
+	}
+	return nil
+}
+
+// trimPatience is how long CheckTrim waits for ZooKeeper.
+const trimPatience = 2 * time.Second
+
+// CheckTrim returns an error or nil for each topic whose oldest records a client wants to delete. An error of a protected topic wraps
+// kerr.PolicyViolation.
+//
+// While ZooKeeper is away, it takes the rules that this broker has read last. A trim is then the only way to make room on a disk.
+func (m *Manager) CheckTrim(ctx context.Context, names []string) []error {
+	ctx, cancel := context.WithTimeout(ctx, trimPatience)
+	defer cancel()
+	rules, err := m.rules.Current(ctx)
+	if err != nil {
+		rules = m.rules.LastKnown()
+	}
+	errs := make([]error, len(names))
+	for i, name := range names {
+		_, exists := m.view.Snapshot().Topic(name)
+		if !exists || rules.Protector(name) == nil {
+			continue
+		}
+		// Without its overrides, the topic does not count as a repartition topic. So an error leaves it protected.
+		overrides, _ := m.zk.Configs.Get(ctx, zkmeta.TopicConfig(name))
+		errs[i] = rules.CheckTrim(topicrules.Topic{Name: name, Overrides: overrides})
+		m.logRefusal("refused to delete records", name, errs[i])
+	}
+	return errs
+}
+
+// logRefusal logs an error, if there is one. It is for responses that have no text, so that their client cannot tell the reason.
+func (m *Manager) logRefusal(message, topic string, err error) {
+	if err != nil && m.refusalLines.Allow() {
+		m.cfg.Logger.Warn(message, "topic", topic, "err", err, "suppressed", m.refusalLines.Suppressed())
+	}
+}
