@@ -183,9 +183,16 @@ func (r *aclReviewer) aclHoldersLosing(o acl.Operation) (names []string) {
 			if b.Type != acl.Cluster {
 				continue
 			}
-			before := r.before.Subject(b.Principal, b.Host).GrantedOn(acl.TheCluster)
-			after := r.after.Subject(b.Principal, b.Host).GrantedOn(acl.TheCluster)
-			if before.Has(o) && !after.Has(o) {
+			losesFrom := func(host string) bool {
+				before := r.before.Subject(b.Principal, host).GrantedOn(acl.TheCluster)
+				after := r.after.Subject(b.Principal, host).GrantedOn(acl.TheCluster)
+				return before.Has(o) && !after.Has(o)
+			}
+			hosts := []string{b.Host}
+			if b.Host == acl.Any { // a Deny for one of these networks is as good as one for all hosts
+				hosts = append(hosts, "0.0.0.0/0", "::/0")
+			}
+			if slices.ContainsFunc(hosts, losesFrom) {
 				names = append(names, quoteName(a.Principal))
 			}
 		}

@@ -79,6 +79,9 @@ func ReviewACLs(ctx context.Context, client *kgo.Client, source kmsg.Requestor, 
 		return change.Review(ReadAuthorizer(ctx, client, source, change))
 	}
 	review := ACLReview{Warnings: aclMistakes(add)}
+	if hasNetwork(add) {
+		review.Warnings = append(review.Warnings, ignoredNetworkWarnings(brokersThatMayIgnoreNetworks(ctx, client, source))...)
+	}
 	if change.concernsBrokers() && !errors.Is(err, kerr.SecurityDisabled) {
 		cause := explain.For(err, "", "ACLs").Error()
 		review.Warnings = append(review.Warnings, "this may lock out the brokers or you; the present ACLs cannot be read: "+cause)

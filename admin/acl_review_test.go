@@ -73,6 +73,9 @@ func TestReviewFindsLockouts(t *testing.T) {
 	alone.Brokers.Alone, tiered.Brokers.Tiered, silent.Brokers = true, true, BrokerLogins{}
 	untold := testAuthorizer(false, "me")
 	untold.Brokers.Complete, untold.Brokers.Untold = false, []int32{3}
+	mixed := testAuthorizer(false, "me")
+	mixed.IgnoringNetworks = []int32{2}
+	const network = "allow User:* ClusterAction cluster 192.0.2.0/24"
 	for _, c := range []struct {
 		name                 string
 		authorizer           Authorizer
@@ -106,6 +109,11 @@ func TestReviewFindsLockouts(t *testing.T) {
 		{"tiered storage", tiered, "", "allow User:x Read topic *", "", NoLockout, []string{"stops tiered storage", "first ACL on topic *"}},
 		{"Kafka, perhaps open", Authorizer{Policy: acl.Policy{AllowUnlisted: true}}, "", mine, "", NoLockout, []string{"can lock out the brokers and you", "; if allow"}},
 		{"Kafka, closed", Authorizer{}, brokers + mine, "", brokers + mine, NoLockout, []string{"ClusterAction on the cluster from", "if that is you"}},
+		{"the brokers' network", closed, brokers + mine, network, brokers, NoLockout, []string{"from User:b1, User:b2"}},
+		{"the brokers' network, beside an older broker", mixed, brokers, network, brokers, ReversibleLockout, []string{out, "broker 2 did not announce"}},
+		{"a Deny for a network", closed, brokers + mine, "deny User:* ClusterAction cluster 192.0.2.2/31", "", ReversibleLockout, []string{"User:b2 loses"}},
+		{"a Deny for another network", closed, brokers + mine, "deny User:* All cluster 10.0.0.0/8", "", NoLockout, nil},
+		{"a Deny for all of IPv4 on Kafka", Authorizer{}, mine, "deny User:me Alter cluster 0.0.0.0/0", "", NoLockout, []string{"if that is you", "write * for both"}},
 		{"present already", open, mine, mine, "", NoLockout, nil},
 	} {
 		got := ACLChange{testACLs(c.present), testACLs(c.add), testACLs(c.remove)}.Review(c.authorizer)
@@ -127,19 +135,24 @@ func TestReviewFindsACLsWithoutEffect(t *testing.T) {
 	for add, want := range map[string][]string{
 		"deny User:a Read cluster; deny User:a Write cluster; deny User:b Delete cluster": {"Read, Write, Delete have no effect on the cluster"},
 
-		"allow User:a Write group g":                                          {"a consumer needs Read"},
-		"allow User:a ClusterAction topic t":                                  {"write the ACL for the cluster"},
-		"allow User:a Read topic orders-*; deny User:b Read topic orders-*":   {"make the name a prefix"},
-		"allow User:a Read group *-eu":                                        {"is no wildcard"},
-		"allow user:a Read topic t":                                           {"write User:a"},
-		"allow User:a,User:b Read topic t":                                    {"name of one user"},
-		"allow User:anonymous Read topic t":                                   {"are User:ANONYMOUS"},
-		"allow User:a Read topic t 0.0.0.0":                                   {"write * for all"},
-		"allow User:a CreateTokens user b":                                    {"write User:b"},
-		"deny User:root Read topic t":                                         {"no effect on a super user"},
-		"allow User:a Write topic closed.eu":                                  {"no effect: allow User:a Write on topic closed.eu"},
-		"allow User:a All topic closed.eu; allow User:a Read topic .…":        nil,
-		"allow User:a AlterConfigs group g; allow User:CN=a,O=b Read topic *": nil,
+		"allow User:a Write group g":                                                 {"a consumer needs Read"},
+		"allow User:a ClusterAction topic t":                                         {"write the ACL for the cluster"},
+		"allow User:a Read topic orders-*; deny User:b Read topic orders-*":          {"make the name a prefix"},
+		"allow User:a Read group *-eu":                                               {"is no wildcard"},
+		"allow user:a Read topic t":                                                  {"write User:a"},
+		"allow User:a,User:b Read topic t":                                           {"name of one user"},
+		"allow User:anonymous Read topic t":                                          {"are User:ANONYMOUS"},
+		"allow User:a Read topic t 0.0.0.0":                                          {"write * for all"},
+		"allow User:a Read topic t 10.1.2.3/8":                                       {"whole network 10.0.0.0/8"},
+		"allow User:a Read topic t 10.0.0.0/33":                                      {"no valid network"},
+		"allow User:a Read topic t 2001:db8::/32":                                    nil,
+		"allow User:a Read topic t 10.1.0.0/16; deny User:a Read topic t 10.0.0.0/8": {"a Deny wins"},
+		"allow User:a Read topic t 10.0.0.0/8; deny User:a Read topic t 10.1.0.0/16": nil,
+		"allow User:a CreateTokens user b":                                           {"write User:b"},
+		"deny User:root Read topic t":                                                {"no effect on a super user"},
+		"allow User:a Write topic closed.eu":                                         {"no effect: allow User:a Write on topic closed.eu"},
+		"allow User:a All topic closed.eu; allow User:a Read topic .…":               nil,
+		"allow User:a AlterConfigs group g; allow User:CN=a,O=b Read topic *":        nil,
 	} {
 		change := ACLChange{Present: testACLs("deny User:* Write topic closed.…"), Add: testACLs(add)}
 		checkWarnings(t, add, change.Review(testAuthorizer(false, "root")).Warnings, want...)

@@ -14,6 +14,7 @@ func (c ACLChange) Review(a Authorizer) ACLReview {
 	r := newACLReviewer(c, a)
 	if len(r.added)+len(r.removed) > 0 {
 		r.reviewLockouts()
+		r.reviewIgnoredNetworks(c)
 		r.warnOfFirstAndLast()
 		r.warnOfDenials()
 	}
@@ -129,7 +130,7 @@ func (r *aclReviewer) warnOfDenials() {
 			}
 		case subject.Unrestricted(): // a new Deny for a super user
 			superUsers = append(superUsers, quoteName(a.Principal))
-		case b.Principal == acl.Everyone && b.Host == acl.Any: // a new Deny for everybody
+		case b.Principal == acl.Everyone && (b.Host == acl.Any || acl.IsWholeFamily(b.Host)): // a new Deny for everybody
 			forAll = append(forAll, a.Resource())
 		}
 	}

@@ -23,7 +23,7 @@ func CheckPrincipal(principal string) error {
 	return nil
 }
 
-// CheckEffect returns an error if the ACL has one of the usual mistakes that make it match nothing. Brokers store such an ACL
+// CheckEffect returns an error if the ACL has one of the usual mistakes that make it match nothing. Brokers store most such ACLs
 // without complaint, and a Deny of that kind stops nobody.
 func (a ACL) CheckEffect() error {
 	mistakes := a.mistakes()
@@ -68,11 +68,14 @@ func (a ACL) resourceMistake(p acl.Pattern) error {
 }
 
 func (a ACL) hostMistake() error {
+	if acl.NamesNetwork(a.Host) {
+		return acl.CheckNetwork(a.Host)
+	}
 	_, err := netip.ParseAddr(a.Host)
 	isAddress := err == nil
 	switch {
 	case !isAddress && a.Host != acl.Any:
-		return fmt.Errorf("the host %q matches no client; write one IP address, or * for all", a.Host)
+		return fmt.Errorf("the host %q matches no client; write an IP address, a network such as 10.0.0.0/8, or * for all", a.Host)
 	case acl.Host(a.Host) != a.Host: // brokers compare the text with Java's spelling, which does not shorten IPv6 addresses
 		return fmt.Errorf("the host %q matches no client; write it as %s", a.Host, acl.Host(a.Host))
 	}
@@ -88,10 +91,11 @@ func matchesSomeTopic(p acl.Pattern) bool {
 	return p.Kind == acl.Prefixed && protocol.ValidateTopicName(p.Name+"x") == nil
 }
 
-// doubt returns the reason why an ACL probably matches nothing, or "". It is for ACLs without a definite mistake (see CheckEffect).
+// doubt returns the reason why an ACL probably matches nothing or too much, or "". It is for ACLs that pass CheckEffect.
 func (a ACL) doubt() string {
 	b := a.Binding()
-	address, _ := netip.ParseAddr(a.Host) // the zero address for *
+	address, _ := netip.ParseAddr(a.Host)   // the zero address for * and for a network
+	written, _ := netip.ParsePrefix(a.Host) // the zero prefix unless the host is a network
 	switch user := b.Principal.Name; {
 	case strings.Contains(user, security.UserType+":"): // as in User:alice,User:bob
 		return fmt.Sprintf("%q is the name of one user; write User: once, and give each principal its own ACL", user)
@@ -106,6 +110,11 @@ func (a ACL) doubt() string {
 		return fmt.Sprintf("the resource %q matches no owner of tokens; write User:%s", b.Name, b.Name)
 	case address.IsUnspecified(): // 0.0.0.0 or ::
 		return fmt.Sprintf("the host %q matches no client; write * for all", a.Host)
+	case written != written.Masked():
+		return fmt.Sprintf("the host %s stands for the whole network %s; for one address, write %s",
+			a.Host, written.Masked(), acl.Host(written.Addr().String()))
+	case acl.IsWholeFamily(a.Host):
+		return fmt.Sprintf("the network %s has either all IPv4 or all IPv6 clients; write * for both", a.Host)
 	}
 	return ""
 }

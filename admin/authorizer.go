@@ -27,6 +27,8 @@ type Authorizer struct {
 	Policy             acl.Policy          // the super users, and allow.everyone.if.no.acl.found (AllowUnlisted)
 	Author             accessstatus.Client // who makes the change
 	Brokers            BrokerLogins        // empty unless the change affects a resource that brokers need
+	// IgnoringNetworks has the brokers on which an ACL for a network may match nobody. It is empty unless the change involves such an ACL.
+	IgnoringNetworks []int32
 }
 
 // ReadAuthorizer reads what the review of a change needs. It leaves unknown what the brokers do not report. from is the
@@ -34,10 +36,12 @@ type Authorizer struct {
 func ReadAuthorizer(ctx context.Context, client *kgo.Client, from kmsg.Requestor, change ACLChange) Authorizer {
 	a, err := ReadPolicy(ctx, from)
 	if err != nil { // for example, the broker is Kafka; find out at least the one setting that any broker can show
-		return Authorizer{Policy: acl.Policy{AllowUnlisted: MayAllowEveryone(ctx, client)}}
-	}
-	if change.concernsBrokers() {
+		a = Authorizer{Policy: acl.Policy{AllowUnlisted: MayAllowEveryone(ctx, client)}}
+	} else if change.concernsBrokers() {
 		a.Brokers = ReadBrokerLogins(ctx, client, from)
+	}
+	if hasNetwork(change.Add) || hasNetwork(change.Present) {
+		a.IgnoringNetworks = brokersThatMayIgnoreNetworks(ctx, client, from)
 	}
 	return a
 }

@@ -66,6 +66,35 @@ func TestLockouts(t *testing.T) {
 	})
 }
 
+func TestACLsForNetworks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		useOpenCluster(t)
+		succeedLine(t, "", "topic create orders")
+		const allow = "--allow-principal User:me --topic orders --allow-host "
+		const deny = "--deny-principal User:* --topic orders --operation Write --deny-host "
+		change := func(line string) {
+			t.Helper()
+			if got := succeedLine(t, "", "acl "+line); strings.Contains(got.err, "network") {
+				t.Errorf("%s: %s", line, got.err)
+			}
+			settle() // the other broker applies the change
+		}
+		change("add " + allow + "10.0.0.0/8")
+		run(t, "a\n", "produce", "orders").tells(t, exit.Denied, "orders")
+		change("add " + allow + "127.0.0.0/8")
+		succeedLine(t, "a\n", "produce orders")
+		change("add " + deny + "127.0.0.0/16")
+		run(t, "a\n", "produce", "orders").tells(t, exit.Denied, "orders")
+		refused(t, exit.NotFound, "", strings.Fields("acl remove "+deny+"127.0.0.1")...) // a filter compares the text
+		change("remove " + deny + "127.0.0.0/16")
+		succeedLine(t, "a\n", "produce orders")
+
+		before := succeedLine(t, "", "acl list").out
+		refused(t, exit.Usage, "from 0 to 32", strings.Fields("acl add --allow-principal User:x "+deny+"127.0.0.0/33")...)
+		expect(t, before, "", "acl", "list")
+	})
+}
+
 func TestACLsWithoutEffect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		useBroker(t, "authorizer.class.name="+aclAuthorizer)
@@ -73,11 +102,11 @@ func TestACLsWithoutEffect(t *testing.T) {
 		mistakes := map[string]string{
 			"--allow-principal User:a --topic orders-*":                       "warning: a * is a wildcard only as the whole",
 			"--allow-principal user:x --topic orders":                         `warning: the principal "user:x" matches no client`,
-			"--deny-principal User:b --deny-host 10.0.0.0/8 --topic orders":   `warning: the host "10.0.0.0/8" matches no client`,
+			"--deny-principal User:b --deny-host example.com --topic orders":  `warning: the host "example.com" matches no client`,
 			"--deny-principal User:c --cluster --operation Read,Write,Delete": onCluster,
 		}
 		run(t, "acls: {User:c: [{cluster: true, deny: [Read, Write, Delete]}]}", "apply", "-").tells(t, 0, onCluster, "the topic *")
-		const several = "--deny-principal user:y --deny-host 10.0.0.0/8 --topic * --resource-pattern-type prefixed"
+		const several = "--deny-principal user:y --deny-host example.com --topic * --resource-pattern-type prefixed"
 		succeedLine(t, "", "acl add "+several).tells(t, 0, "the principal", "the host", "no wildcard as a prefix")
 		succeedLine(t, "", "acl remove "+several)
 		for flags, warning := range mistakes {

@@ -227,7 +227,7 @@ func TestApplyRefuses(t *testing.T) {
 			{"queues: {readers: {topics: [a]}}", "group readers exists, and is not a queue"},
 			{"queues: {q: {topics: [a], config: {share.delivery.count.limit: 99}}}", "must be less than"},
 			{"queues: {q: {topics: [dlq.q], config: {errors.deadletterqueue.topic.name: dlq.q}}}", "its own dead letters"},
-			{"acls: {User:eve: [{topic: a, host: 10.0.0.0/8, deny: All}]}", "matches no client"},
+			{"acls: {User:eve: [{topic: a, host: 10.0.0.0/33, deny: All}]}", "no valid network"},
 			{"acls: {user:eve: [{topic: a, deny: All}]}", "write User:eve"},
 			{"acls: {User:eve: [{topic: a*, deny: All}]}", "is a wildcard only as the whole"},
 			{"quotas: [{user: a, config: {producer_byte_rate: 0.5}}]", "nothing has changed: user a"},

@@ -34,7 +34,7 @@ func TestFeatures(t *testing.T) {
 			c := &featureCluster{t: t, zookeeper: harness.ZooKeeper(t), epoch: -1}
 			conn, root := dialZooKeeper(t, c.zookeeper)
 			const off = `{"version":2,"status":1,"features":{}}`
-			const on = `{"version":2,"status":1,"features":{},"gracchus":{"failover.version":2,"group.version":1,"mirror.version":3,"queue.version":1,"relay.version":2,"share.version":1,"streams.version":1,"transaction.version":2}}`
+			const on = `{"version":2,"status":1,"features":{},"gracchus":{"acl.version":1,"failover.version":2,"group.version":1,"mirror.version":3,"queue.version":1,"relay.version":2,"share.version":1,"streams.version":1,"transaction.version":2}}`
 			expectStored := func(want string) {
 				t.Helper()
 				if data, _, err := conn.Get(root + "/feature"); err != nil || string(data) != want {

@@ -64,7 +64,7 @@ func addFeatures(t *testing.T, running, stopped map[string]znode) {
 	if !ok || !ok2 {
 		t.Fatalf("Kafka's registration is %s, and its features are %s", running["/brokers/ids/1"], running["/feature"])
 	}
-	levels := map[string]any{"failover.version": 2.0, "group.version": 1.0, "mirror.version": 3.0, "queue.version": 1.0, "relay.version": 2.0, "share.version": 1.0, "streams.version": 1.0, "transaction.version": 2.0}
+	levels := map[string]any{"acl.version": 1.0, "failover.version": 2.0, "group.version": 1.0, "mirror.version": 3.0, "queue.version": 1.0, "relay.version": 2.0, "share.version": 1.0, "streams.version": 1.0, "transaction.version": 2.0}
 	ranges := map[string]any{}
 	for name, level := range levels {
 		ranges[name] = map[string]any{"min_version": 0.0, "max_version": level}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/mirror/internal/compare"
@@ -77,11 +78,30 @@ func (s *aclSync) plan(ctx context.Context, metadata *source.Metadata, isRequest
 	if err != nil {
 		return nil, err
 	}
-	plan := compare.ACLs(there, s.cfg.ACLs.Snapshot())
+	copyable, err := s.withoutIgnoredNetworks(ctx, metadata, there)
+	if err != nil {
+		return nil, err
+	}
+	plan := compare.ACLs(copyable, s.cfg.ACLs.Snapshot())
 	if isRequested || len(plan.Steps()) > 0 {
 		err = s.client.ConfirmACLs(ctx, metadata, there)
 	}
 	return plan, err
+}
+
+// withoutIgnoredNetworks makes the source's ACLs for networks unusable, unless all brokers of both clusters enforce them.
+func (s *aclSync) withoutIgnoredNetworks(ctx context.Context, metadata *source.Metadata, there source.ACLs) (source.ACLs, error) {
+	if !there.HasNetworks() {
+		return there, nil
+	}
+	if s.cfg.Features().Levels[feature.ACL] < 1 {
+		return there.WithoutNetworks("this cluster"), nil
+	}
+	enforces, err := s.client.EnforcesNetworks(ctx, metadata)
+	if err != nil || enforces {
+		return there, err
+	}
+	return there.WithoutNetworks("the source"), nil
 }
 
 // apply takes the steps of a plan, until one fails. It calls checkWanted before the first step, and pauses before each later one.
@@ -133,7 +153,7 @@ func (s *aclSync) applyStep(ctx context.Context, plan *compare.ACLPlan, step com
 		message = "removed an ACL that the source does not have"
 	}
 	for i, err := range change(ctx, step.ACLs) {
-		text := compare.ACLText(step.ACLs[i])
+		text := step.ACLs[i].String()
 		switch {
 		case err != nil:
 			failed = source.Stop(mirrorstatus.Conflict, "cannot change %s: %v", text, err)
@@ -159,11 +179,11 @@ func (m *Manager) PreviewACLs(ctx context.Context, mirror string) (p mirrorstatu
 	for _, step := range plan.Steps() {
 		for _, b := range step.ACLs {
 			if step.Remove {
-				p.Removed = append(p.Removed, compare.ACLText(b))
+				p.Removed = append(p.Removed, b.String())
 				continue
 			}
 			if plan.Restricting[b] {
-				p.Restricting = append(p.Restricting, compare.ACLText(b))
+				p.Restricting = append(p.Restricting, b.String())
 			}
 			p.AddsFence = p.AddsFence || b == acl.DenyAllWrites(b.Name)
 		}

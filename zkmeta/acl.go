@@ -47,6 +47,18 @@ func aclTypePath(kind acl.PatternKind, t acl.ResourceType) string {
 
 func aclPath(p acl.Pattern) string { return aclTypePath(p.Kind, p.Type) + "/" + p.Name }
 
+// ACLPatternOfPath returns the pattern whose ACLs a node has. ok is false for any other node.
+func ACLPatternOfPath(path string) (p acl.Pattern, ok bool) {
+	for _, kind := range []acl.PatternKind{acl.Literal, acl.Prefixed} {
+		for _, t := range acl.ResourceTypes {
+			if name, found := strings.CutPrefix(path, aclTypePath(kind, t)+"/"); found {
+				return acl.Pattern{Type: t, Kind: kind, Name: name}, true
+			}
+		}
+	}
+	return acl.Pattern{}, false
+}
+
 // storedACL is an ACL as its node has it.
 type storedACL struct {
 	Principal  string `json:"principal"`

@@ -36,6 +36,7 @@ var table = [][]check{
 		{what: "deletions of topics", needs: aBroker | zooKeeper, run: (*examination).checkDeletions},
 		{what: "reports of lost records", needs: aBroker | zooKeeper, run: (*examination).checkLosses},
 		{what: "committed offsets", needs: aBroker | zooKeeper, run: (*examination).checkGroupOffsets},
+		{what: "ACLs for networks", needs: aBroker, run: (*examination).checkNetworkACLs},
 		{what: "open transactions", needs: aBroker, run: (*examination).checkTransactions},
 	},
 }

@@ -89,6 +89,10 @@ var (
 		"A log directory is relative, or is in `/tmp` or `/var/tmp`, such as `/tmp/kafka-logs` of Kafka's sample file. "+
 			"The service of Gracchus would not find the records there.",
 		"Stop Kafka, move the directory, and correct `log.dirs`.")
+	CheckNetworkACLs = migrationChecks.add("network-acls", onlyWarning,
+		"ACLs name [networks](security.md#acls-for-networks), which the present brokers ignore. Gracchus enforces them: "+
+			"an Allow begins to let the whole network in, and a Deny begins to stop it.",
+		"Remove those that you do not want.")
 	CheckReassignment = migrationChecks.add("reassignment", onlyWarning,
 		"Partitions are moving.",
 		"Wait until `gracchus cluster moves` shows none.")
@@ -113,6 +117,9 @@ var (
 	CheckMirrorTopics = returnChecks.add("mirror-topics", eitherLevel,
 		"Topics have the settings of a mirror. It is a failure while they follow or are fenced, because Kafka would take writes.",
 		"Switch them, delete the mirror, and remove `gracchus.mirror.state`.")
+	CheckNetworkACLsLost = returnChecks.add("network-acls-lost", onlyFailure,
+		"ACLs name networks. On Kafka 3.9 such a Deny stops nobody, and such an Allow lets nobody in.",
+		"Replace them by ACLs for single addresses, or by a firewall.")
 	CheckConsumerProtocol = returnChecks.add("consumer-protocol", onlyFailure,
 		"Groups have members that use the consumer protocol. Kafka 3.9 keeps the offsets, but refuses the members.",
 		"Restart the consumers with `group.protocol=classic`, one after the other.")

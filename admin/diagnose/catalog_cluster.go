@@ -153,6 +153,13 @@ var (
 	CheckZooKeeper = brokerChecks.add("zookeeper", eitherLevel,
 		"ZooKeeper takes 500 ms or more to respond. It is a failure if a broker has no connection to it.",
 		"Start ZooKeeper, or the broker that runs the embedded one, or repair the network. Give a slow ZooKeeper a disk of its own.")
+	CheckIgnoredNetworkACLs = brokerChecks.add("ignored-network-acls", onlyWarning,
+		"ACLs name [networks](security.md#acls-for-networks), and a broker ignores them. There such a Deny stops nobody, "+
+			"and such an Allow lets nobody in. The check needs `Describe` on the cluster.",
+		"Upgrade or replace the broker. Until then, add ACLs for single addresses.")
+	CheckMalformedNetworkACLs = brokerChecks.add("malformed-network-acls", onlyWarning,
+		"Stored ACLs have a malformed network, such as `10.0.0.0/33`. They match no client. `check-migration` reports them too.",
+		"Add the correct ACLs, and remove these.")
 	CheckOpenZooKeeper = brokerChecks.add("open-zookeeper", onlyWarning,
 		"Everybody who can connect to ZooKeeper can change passwords and ACLs.",
 		"Make ZooKeeper require authentication, or set `zookeeper.set.acl=true` and run `gracchus protect-znodes`.")

@@ -10,7 +10,7 @@ import (
 )
 
 func TestAnnouncedFeatures(t *testing.T) {
-	highest := map[string]int16{"failover.version": 2, "group.version": 1, "mirror.version": 3, "queue.version": 1, "relay.version": 2, "share.version": 1, "streams.version": 1, "transaction.version": 2}
+	highest := map[string]int16{"acl.version": 1, "failover.version": 2, "group.version": 1, "mirror.version": 3, "queue.version": 1, "relay.version": 2, "share.version": 1, "streams.version": 1, "transaction.version": 2}
 	all := len(feature.Supported())
 	var h apiVersions // one for all cases, because it keeps its last list
 	for _, test := range []struct {

@@ -32,7 +32,7 @@ func addACLs(r *request) (*dialog, error) {
 	d := &dialog{Title: "Add ACLs", Lead: "Each operation becomes one ACL. A Deny wins over every Allow.", Back: backToACLs, Fields: []field{
 		{Name: "principal", Label: "Principal", Value: r.URL.Query().Get("principal"), Help: "Such as User:alice. User:* is everybody."},
 		{Name: "permission", Label: "Permission", Options: []string{acl.Allow.String(), acl.Deny.String()}},
-		{Name: "host", Label: "From host", Value: acl.Any, Help: "One IP address, or * for all."},
+		{Name: "host", Label: "From host", Value: acl.Any, Help: "An IP address, a network such as 10.0.0.0/8, or * for all."},
 		{Name: "type", Label: "Resource type", Options: resourceTypes()},
 		{Name: "name", Label: "Resource name", Help: "* is all. The cluster needs no name."},
 		{Name: "match", Label: "Applies to", Options: []string{exactName, namePrefix}},

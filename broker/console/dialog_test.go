@@ -176,7 +176,7 @@ func TestDialogsOfACLsAndRights(t *testing.T) {
 			return o.open("/actions/add-acls").submit(append(usual, fields...)...)
 		}
 		for _, wrong := range [][3]string{
-			{"principal", "bob", "write User:bob"}, {"principal", "user:bob", "matches no client"}, {"host", "10.0.0.0/8", "matches no client"},
+			{"principal", "bob", "write User:bob"}, {"principal", "user:bob", "matches no client"}, {"host", "10.0.0.0/33", "no valid network"},
 			{"name", "shop.*", "is a wildcard only"}, {"name", "", "name of a resource"}, {"operation", "ClusterAction", "has no effect"},
 		} {
 			add(wrong[:2]...).says(400, wrong[2])

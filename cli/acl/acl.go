@@ -27,6 +27,7 @@ Kafka's kafka-acls.sh.
 
 An ACL allows or denies principals an operation on a resource, from some hosts:
   principals   User:alice, or User:* for everybody
+  hosts        an IP address, a network such as 10.0.0.0/8, or * for all
   operations   Read, Write, Create, Delete, Alter, Describe, ClusterAction,
                DescribeConfigs, AlterConfigs, IdempotentWrite, CreateTokens,
                DescribeTokens or All
@@ -97,7 +98,7 @@ The command warns of ACLs without an effect. It asks before it locks out the bro
 or takes your right to undo the change. Without a terminal, that may need --yes.`,
 		Example: `  gracchus acl add --allow-principal User:alice --operation Read --operation Write --topic orders
   gracchus acl add --allow-principal User:alice --producer --topic orders- --resource-pattern-type prefixed
-  gracchus acl add --deny-principal User:eve --deny-host 10.0.0.5 --topic '*'`,
+  gracchus acl add --deny-principal User:eve --deny-host 10.0.0.0/8 --topic '*'`,
 		Args: cmdline.Exactly(0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			acls, err := rules.acls()

@@ -28,8 +28,8 @@ func (r *ruleFlags) addTo(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVar(&r.allow, "allow-principal", nil, "allow this `principal`, such as User:alice; may be repeated")
 	flags.StringArrayVar(&r.deny, "deny-principal", nil, "deny this `principal`; may be repeated")
-	flags.StringArrayVar(&r.allowHosts, "allow-host", nil, "only from this IP `address`; may be repeated (default *, all)")
-	flags.StringArrayVar(&r.denyHosts, "deny-host", nil, "only from this IP `address`; may be repeated (default *, all)")
+	flags.StringArrayVar(&r.allowHosts, "allow-host", nil, "only from this IP `address` or network; may be repeated (default *, all)")
+	flags.StringArrayVar(&r.denyHosts, "deny-host", nil, "only from this IP `address` or network; may be repeated (default *, all)")
 	flags.StringSliceVar(&r.operations, "operation", nil, "an `operation`, such as Read; may be repeated (default All)")
 	flags.BoolVar(&r.producer, "producer", false, "what a producer needs")
 	flags.BoolVar(&r.consumer, "consumer", false, "what a consumer needs")
@@ -151,6 +151,10 @@ func (r *ruleFlags) acls() (all []admin.ACL, err error) {
 		return nil, exit.Usagef("say for whom the ACL is, with --allow-principal or --deny-principal")
 	}
 	for _, f := range filters {
+		// The brokers would refuse only this ACL. They would store an Allow without the Deny that should limit it.
+		if err := acl.CheckNetwork(*f.Host); err != nil {
+			return nil, exit.With(exit.Usage, err)
+		}
 		all = append(all, admin.NewACL(f))
 	}
 	return all, nil

@@ -76,6 +76,7 @@ func ExamineMigration(ctx context.Context, cfg MigrationConfig) (Report, error) 
 	m.examineBrokers(ctx, live)
 	m.examineTopics()
 	m.examineDynamic()
+	m.examineNetworkACLs(live)
 	m.examineTiering()
 	m.examineRelays(ctx, live)
 	if m.cfg.ToKafka {

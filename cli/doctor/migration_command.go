@@ -39,8 +39,9 @@ If brokers want TLS or authentication, --command-config has the properties of a 
 
 Before you go back to Kafka, add --to-kafka. The command then also reports what
 Kafka 3.9 does not have: relay topics and their pending records, groups with the
-consumer protocol, streams groups, share groups, and the settings of groups. For tiered
-topics, it lists the properties that Kafka needs instead of gracchus.remote.url.
+consumer protocol, streams groups, share groups, the settings of groups, and ACLs for
+networks. For tiered topics, it lists the properties that Kafka needs instead of
+gracchus.remote.url.
 
 docs/reference/doctor.md lists all checks.
 

@@ -64,6 +64,7 @@ func (s *Store) Start(ctx context.Context) error {
 			return err
 		}
 	}
+	s.logNetworks()
 	return nil
 }
 

@@ -9,7 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// Parse converts an ACL of a CreateACLs request. It refuses an ACL that cannot be stored, with kerr.InvalidRequest.
+// Parse converts an ACL of a CreateACLs request. It refuses an ACL that cannot be stored or has a malformed network,
+// with kerr.InvalidRequest.
 func Parse(c *kmsg.CreateACLsRequestCreation) (acl.Binding, error) {
 	refuse := func(text string) (acl.Binding, error) {
 		return acl.Binding{}, apierror.New(kerr.InvalidRequest, "%s", text)
@@ -34,7 +35,10 @@ func Parse(c *kmsg.CreateACLsRequestCreation) (acl.Binding, error) {
 	case b.Permission != acl.Allow && b.Permission != acl.Deny:
 		return refuse("The permission type must be ALLOW or DENY")
 	}
-	var err error
+	err := acl.CheckNetwork(b.Host)
+	if err != nil {
+		return refuse(err.Error())
+	}
 	b.Principal, err = zkmeta.ParseACLPrincipal(c.Principal)
 	if err != nil {
 		return refuse(err.Error())

@@ -12,6 +12,7 @@ import (
 
 // The names of the features.
 const (
+	ACL         = "acl.version"         // level 1: ACLs for networks (KIP-1276)
 	Failover    = "failover.version"    // level 2: brokers replace a broker that has failed; level 1 had other rules
 	Group       = "group.version"       // level 1: consumer groups (KIP-848)
 	Mirror      = "mirror.version"      // level 1: mirrored topics; level 2: ACLs, fences and failing back; level 3: drills
@@ -34,6 +35,7 @@ type Range struct {
 
 // table is sorted by name. Clients act on what brokers announce, so it must list only levels that are fully implemented.
 var table = []Range{
+	{Name: ACL, Min: 0, Max: 1},
 	{Name: Failover, Min: 0, Max: 2, Oldest: 2},
 	{Name: Group, Min: 0, Max: 1},
 	{Name: Mirror, Min: 0, Max: mirrorconfig.HighestLevel},

@@ -80,6 +80,25 @@ func TestMirrorACLs(t *testing.T) {
 	})
 }
 
+func TestMirrorCopiesNetworks(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		source.enforceACLs()
+		target.enforceACLs()
+		network := writeACL(acl.Deny, acl.Topic, "network")
+		network.Host = "10.0.0.0/8"
+		source.addACLs(network, writeACL(acl.Allow, acl.Topic, "*"))
+		target.follow(source, mirrorconfig.ACLs, "true")
+		target.expectACLs("* network")
+		target.expectObstacle("")
+
+		malformed := writeACL(acl.Deny, acl.Topic, "malformed")
+		malformed.Host = "10.0.0.0/33"
+		source.addACLs(malformed)
+		target.expectACLs("* network")
+		target.expectObstacle("cannot store or enforce")
+	})
+}
+
 // The broker still believes that the mirror has the setting.
 func TestMirrorACLsEndUnnoticed(t *testing.T) {
 	for name, end := range map[string]func(*site){

@@ -1,4 +1,4 @@
-// Package acl decides what clients may do, in the same way as Kafka's AclAuthorizer.
+// Package acl decides what clients may do, in the same way as Kafka's AclAuthorizer, and with the networks of Kafka 4.4.
 //
 // An ACL allows or denies an operation on a resource to a principal from a host. A [Snapshot] has
 // all ACLs of the cluster and does not change. A [Subject] is one client, as the ACLs of one
@@ -10,7 +10,11 @@
 // and it finds all allowed operations at once.
 package acl
 
-import "github.com/gracchus-mq/gracchus/security"
+import (
+	"fmt"
+
+	"github.com/gracchus-mq/gracchus/security"
+)
 
 // Any is the name, host or user name that stands for all of them.
 const Any = "*"
@@ -32,7 +36,7 @@ type Pattern struct {
 // Entry is an ACL without its pattern.
 type Entry struct {
 	Principal  security.Principal
-	Host       string // Any, or an IP address as Java prints it (see [Host])
+	Host       string // Any, an IP address as Java prints it (see [Host]), or a network such as 10.0.0.0/8
 	Operation  Operation
 	Permission Permission
 }
@@ -41,6 +45,11 @@ type Entry struct {
 type Binding struct {
 	Pattern
 	Entry
+}
+
+// String describes an ACL in one line.
+func (b Binding) String() string {
+	return fmt.Sprintf("%v %v for %s from %s on %v %v %s", b.Permission, b.Operation, b.Principal, b.Host, b.Kind, b.Type, b.Name)
 }
 
 // DenyAllWrites returns the ACL that closes a topic for all producers, except super users.
@@ -57,4 +66,6 @@ type Policy struct {
 	// AllowUnlisted allows everything on resources to which no ACL applies. Otherwise only super
 	// users may use them.
 	AllowUnlisted bool
+	// IgnoreNetworks makes ACLs for networks match no client. With it, a review can decide like a broker of Kafka 3.9.
+	IgnoreNetworks bool
 }

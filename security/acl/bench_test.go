@@ -33,3 +33,19 @@ func BenchmarkDecision(b *testing.B) {
 		}
 	})
 }
+
+// BenchmarkNetworks decides with ACLs for many networks on one topic.
+func BenchmarkNetworks(b *testing.B) {
+	for _, n := range []int{1, 10_000} {
+		var entries []Entry
+		for i := range n {
+			entries = append(entries, allow("a", fmt.Sprintf("10.%d.%d.0/24", i/256, i%256), Write))
+		}
+		subject := NewSnapshot(Policy{}).With(map[Pattern][]Entry{topic("t"): entries}).Subject(security.User("a"), "10.0.0.1")
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			for b.Loop() {
+				subject.Allowed(Topic, "t")
+			}
+		})
+	}
+}

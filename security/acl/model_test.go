@@ -2,6 +2,7 @@ package acl
 
 import (
 	"math/rand/v2"
+	"net"
 	"strings"
 	"testing"
 
@@ -20,7 +21,12 @@ func (a *Binding) applies(who security.Principal, host string, operations ...Ope
 	for _, o := range operations {
 		about = about || a.Operation == o
 	}
-	return about && (a.Principal == who || a.Principal == Everyone) && (a.Host == host || a.Host == Any)
+	return about && (a.Principal == who || a.Principal == Everyone) && (a.Host == host || a.Host == Any || isInNetwork(host, a.Host))
+}
+
+func isInNetwork(host, cidr string) bool {
+	_, network, err := net.ParseCIDR(cidr)
+	return err == nil && network.Contains(net.ParseIP(host))
 }
 
 func (a *Binding) isFor(t ResourceType, name string) bool {
@@ -100,7 +106,8 @@ func (m *model) allowsSome(who security.Principal, host string, o Operation, t R
 func TestModel(t *testing.T) {
 	names := []string{Any, "a", "ab", "abc", "b", "ba", "*a"}
 	users := []string{Any, "u", "v", "w"}
-	hosts := []string{Any, "h", "i"}
+	clients := []string{Any, "10.0.0.1", "10.1.0.1", "0:0:0:0:0:0:0:1"}
+	hosts := append([]string{Any, Any, "10.0.0.0/8", "10.1.2.3/16", "::/0", "10.0.0.0/33"}, clients...)
 	pick := func(r *rand.Rand, from []string) string { return from[r.IntN(len(from))] }
 	for seed := range uint64(60) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -128,7 +135,7 @@ func TestModel(t *testing.T) {
 				}
 			}
 			for _, user := range users {
-				for _, host := range hosts {
+				for _, host := range clients {
 					m.compare(t, seed, snapshot, security.User(user), host, names)
 				}
 			}

@@ -2,6 +2,7 @@ package acl
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/security"
@@ -14,7 +15,7 @@ import (
 // Right is what a principal may do with the resources of a pattern, unless a narrower pattern has its own Right.
 type Right struct {
 	Pattern
-	Host    string // Any stands for all hosts without their own Right
+	Host    string // Any and a network stand for those of their hosts that have no narrower Right
 	Allowed []Operation
 }
 
@@ -57,16 +58,37 @@ func (s *Snapshot) Deciding(principal security.Principal) []Pattern {
 }
 
 // Rights returns what a principal may do with the resources of a pattern. The first element is for any host. The others are
-// for the hosts from which the rights differ.
+// for the hosts and networks whose rights differ from those of the network around them, or else from the first element.
 func (s *Snapshot) Rights(principal security.Principal, p Pattern) []Right {
+	allowedFrom := func(host string) []Operation {
+		return s.Subject(principal, host).Allowed(p.Type, p.example()).List(p.Type)
+	}
+	hosts := s.Hosts(p)
+	named := map[netip.Prefix]string{}
+	for _, host := range hosts {
+		if network := networkOf(host); network.IsValid() {
+			named[network] = host
+		}
+	}
 	var rights []Right
-	for _, host := range s.Hosts(p) {
-		allowed := s.Subject(principal, host).Allowed(p.Type, p.example()).List(p.Type)
-		if host == Any || !slices.Equal(allowed, rights[0].Allowed) { // Any comes first, so rights[0] exists for the others
+	for _, host := range hosts {
+		allowed := allowedFrom(host)
+		if host == Any || !slices.Equal(allowed, allowedFrom(surrounding(host, named))) {
 			rights = append(rights, Right{Pattern: p, Host: host, Allowed: allowed})
 		}
 	}
 	return rights
+}
+
+// surrounding returns the narrowest of the named networks that is wider than a host and contains it, or Any.
+func surrounding(host string, named map[netip.Prefix]string) string {
+	from := originOf(host)
+	for length := from.addresses.Bits() - 1; length >= 0; length-- {
+		if name, ok := named[from.widened(length)]; ok {
+			return name
+		}
+	}
+	return Any
 }
 
 // Hosts returns Any, and then the other hosts in the ACLs that apply to all resources of a pattern.
@@ -96,7 +118,7 @@ func (s Subject) GrantedOn(p Pattern) Operations { return s.ExplicitlyAllowed(p.
 // DeniedOn is like GrantedOn, but returns the operations that ACLs deny. The subject must come from [Snapshot.Subject], because
 // only then is s.snapshot set.
 func (s Subject) DeniedOn(p Pattern) (denied Operations) {
-	s.snapshot.matching(p.Type, p.example(), func(r *rules) { denied |= r.effectOn(s.principal, s.host).denied })
+	s.snapshot.matching(p.Type, p.example(), func(r *rules) { denied |= r.effectOn(s.principal, &s.origin).denied })
 	return denied
 }
 

@@ -1,6 +1,11 @@
 package acl
 
-import "github.com/gracchus-mq/gracchus/security"
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/security"
+)
 
 // effect has the operations that some ACLs allow and deny, as bit sets. An operation that is in both sets is denied.
 type effect struct{ allowed, denied Operations }
@@ -16,6 +21,8 @@ type rules struct {
 	// byPrincipal indexes the entries by principal. It is nil unless there are more than fewEntries. Most patterns have one or
 	// two ACLs, and a map for each pattern would take more memory than everything else.
 	byPrincipal map[security.Principal]hosts
+	// networks has the parsed network of each entry, for a lookup without the index. It is nil if no entry names a network.
+	networks []netip.Prefix
 }
 
 // fewEntries is the largest number of ACLs that a lookup compares one by one, without an index.
@@ -23,40 +30,68 @@ const fewEntries = 8
 
 // hosts are the ACLs of one pattern and principal.
 type hosts struct {
-	all  effect            // of the ACLs for the host "*"
-	some map[string]effect // of the ACLs for a single host, by host; nil if there are none
+	all      effect            // of the ACLs for the host "*"
+	some     map[string]effect // of the ACLs for a single host, by host; nil if there are none
+	networks *networks         // nil if there are none
 }
 
-// from returns the effect on a client that connects from host.
-func (h hosts) from(host string) effect {
+// from returns the effect on a client.
+func (h hosts) from(client *origin) effect {
 	e := h.all
 	if h.some != nil {
-		e.add(h.some[host])
+		e.add(h.some[client.host])
+	}
+	if h.networks != nil {
+		e.add(h.networks.effectOn(client))
 	}
 	return e
+}
+
+func (h *hosts) add(a *Entry) {
+	network := networkOf(a.Host)
+	switch {
+	case a.Host == Any:
+		h.all.add(a.effect())
+	case network.IsValid():
+		if h.networks == nil {
+			h.networks = &networks{effects: map[netip.Prefix]effect{}}
+		}
+		h.networks.add(network, a.effect())
+	default:
+		if h.some == nil {
+			h.some = map[string]effect{}
+		}
+		e := h.some[a.Host]
+		e.add(a.effect())
+		h.some[a.Host] = e
+	}
 }
 
 func newRules(entries []Entry) *rules {
 	r := &rules{entries: entries}
 	if len(entries) <= fewEntries {
+		r.networks = networksOf(entries)
 		return r
 	}
 	r.byPrincipal = map[security.Principal]hosts{}
 	for _, a := range entries {
 		h := r.byPrincipal[a.Principal]
-		if a.Host == Any {
-			h.all.add(a.effect())
-		} else {
-			if h.some == nil {
-				h.some = map[string]effect{}
-			}
-			e := h.some[a.Host]
-			e.add(a.effect())
-			h.some[a.Host] = e
-		}
+		h.add(&a)
 		r.byPrincipal[a.Principal] = h
 	}
 	return r
+}
+
+// networksOf returns the network of each entry, or nil if no entry names one.
+func networksOf(entries []Entry) []netip.Prefix {
+	if !slices.ContainsFunc(entries, func(e Entry) bool { return NamesNetwork(e.Host) }) {
+		return nil
+	}
+	all := make([]netip.Prefix, len(entries))
+	for i := range entries {
+		all[i] = networkOf(entries[i].Host)
+	}
+	return all
 }
 
 // effect returns what the ACL says about its principal and host.
@@ -71,15 +106,18 @@ func (a *Entry) effect() (e effect) {
 }
 
 // effectOn returns the effect of the pattern's ACLs on a client. That includes the ACLs for Everyone (User:*) and for Any host (*).
-func (r *rules) effectOn(principal security.Principal, host string) (e effect) {
+func (r *rules) effectOn(principal security.Principal, client *origin) (e effect) {
 	if r.byPrincipal != nil {
-		e = r.byPrincipal[principal].from(host)
-		e.add(r.byPrincipal[Everyone].from(host))
+		e = r.byPrincipal[principal].from(client)
+		e.add(r.byPrincipal[Everyone].from(client))
 		return e
 	}
 	for i := range r.entries {
 		a := &r.entries[i]
-		if (a.Principal == principal || a.Principal == Everyone) && (a.Host == Any || a.Host == host) {
+		if a.Principal != principal && a.Principal != Everyone {
+			continue
+		}
+		if a.Host == Any || a.Host == client.host || r.networks != nil && client.isIn(r.networks[i]) {
 			e.add(a.effect())
 		}
 	}

@@ -1,7 +1,6 @@
 package compare
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -145,7 +144,7 @@ func (p *ACLPlan) keepClosed(after *acl.Snapshot) {
 	opens := func(b acl.Binding) bool { return after.IsOpen(b.Pattern) }
 	for _, b := range slices.Concat(p.removeAllows, p.removeDenies) {
 		if opens(b) {
-			kept = append(kept, ACLText(b))
+			kept = append(kept, b.String())
 		}
 	}
 	slices.Sort(kept)
@@ -164,11 +163,6 @@ const listedACLs = 3
 
 func conflict(format string, args ...any) error {
 	return source.Stop(mirrorstatus.Conflict, format, args...)
-}
-
-// ACLText describes an ACL in one line.
-func ACLText(b acl.Binding) string {
-	return fmt.Sprintf("%v %v for %s from %s on %v %v %s", b.Permission, b.Operation, b.Principal, b.Host, b.Kind, b.Type, b.Name)
 }
 
 func bindings(s *acl.Snapshot) map[acl.Binding]bool {
@@ -201,8 +195,11 @@ func adminsOf(all map[acl.Binding]bool) map[string]bool {
 
 // clientOf returns whom an ACL is for: its principal, or its host if it is for all users. For all users on all hosts, that is acl.Any.
 func clientOf(b acl.Binding) string {
-	if b.Principal == acl.Everyone {
-		return b.Host
+	switch {
+	case b.Principal != acl.Everyone:
+		return b.Principal.String()
+	case acl.IsWholeFamily(b.Host):
+		return acl.Any
 	}
-	return b.Principal.String()
+	return b.Host
 }

@@ -39,7 +39,7 @@ func TestNoStepLetsAnybodyIn(t *testing.T) {
 		for b := range theirs {
 			if i%3 == 0 && b.Name == "ab" {
 				delete(there.Usable, b)
-				there.Unusable[ACLText(b)] = b.Permission == acl.Deny
+				there.Unusable[b.String()] = b.Permission == acl.Deny
 			}
 		}
 		old, next := snapshotOf(policy, here), snapshotOf(acl.Policy{}, theirs)
@@ -56,7 +56,7 @@ func TestNoStepLetsAnybodyIn(t *testing.T) {
 					}
 					lost := plan.Err == nil && !policy.AllowUnlisted && may(old)&may(next)&^may(now) != 0
 					if lost || may(now)&^(may(old)|may(next)) != 0 {
-						t.Fatalf("case %d: the rights to %s are wrong after the change of %s", i, topic, ACLText(b))
+						t.Fatalf("case %d: the rights to %s are wrong after the change of %s", i, topic, b.String())
 					}
 				}
 			}
@@ -64,5 +64,17 @@ func TestNoStepLetsAnybodyIn(t *testing.T) {
 		if equal := maps.Equal(here, theirs); plan.Err == nil && !equal || plan.Err != nil && !policy.AllowUnlisted && len(there.Unusable) == 0 {
 			t.Fatalf("case %d: equal is %v, and the error %v", i, equal, plan.Err)
 		}
+	}
+}
+
+func TestIgnoredDenyForNetworkHoldsAllowsBack(t *testing.T) {
+	deny := acl.DenyAllWrites("t")
+	deny.Host = "10.0.0.0/8"
+	allow := acl.DenyAllWrites("t")
+	allow.Permission = acl.Allow
+	there := source.ACLs{Usable: map[acl.Binding]bool{deny: true, allow: true}, Unusable: map[string]bool{}}
+	plan := ACLs(there.WithoutNetworks("this cluster"), acl.NewSnapshot(acl.Policy{}))
+	if len(plan.Steps()) > 0 || plan.Err == nil || !there.HasNetworks() {
+		t.Errorf("got the steps %v and the error %v", plan.Steps(), plan.Err)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -97,9 +96,9 @@ func describeACLs(ctx context.Context, sendRequest sendFunc) (ACLs, error) {
 }
 
 // isUsable reports whether ZooKeeper can store an ACL, and whether it means the same here. An ACL would match nobody in this
-// cluster if its principal is no user but, say, a role, or if its host is a network range such as 10.0.0.0/8.
+// cluster if its principal is no user but, say, a role.
 func isUsable(b acl.Binding) bool {
 	storable := zkmeta.CheckACLPattern(b.Pattern) == nil && utf8.ValidString(b.Principal.Name) && utf8.ValidString(b.Host)
 	isUser := b.Principal.Type == acl.Everyone.Type // Everyone is User:*
-	return storable && isUser && !strings.Contains(b.Host, "/")
+	return storable && isUser
 }

@@ -1,0 +1,119 @@
+package acl
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// The host of an ACL can be a network, such as 10.0.0.0/8 or 2001:db8::/32 (KIP-1276). An IPv4 network has no IPv6 client, and an
+// IPv6 network has no IPv4 client. That holds for 0.0.0.0/0 and ::/0 too.
+
+// NamesNetwork reports whether a host is meant as a network. It may still be malformed.
+func NamesNetwork(host string) bool { return strings.Contains(host, "/") }
+
+// IsNetwork reports whether a host is a well-formed network.
+func IsNetwork(host string) bool { return networkOf(host).IsValid() }
+
+// IsWholeFamily reports whether a host is the network of all IPv4 addresses, or that of all IPv6 addresses.
+func IsWholeFamily(host string) bool { return networkOf(host).Bits() == 0 }
+
+// parseNetwork returns the network that a host names. Like Kafka, it ignores the bits of the address behind the prefix.
+func parseNetwork(host string) (netip.Prefix, error) {
+	network, err := netip.ParsePrefix(host)
+	if err != nil || network.Addr().Is4In6() {
+		return netip.Prefix{}, fmt.Errorf("the host %q is no valid network; %w", host, networkAdvice(host))
+	}
+	return network.Masked(), nil
+}
+
+// CheckNetwork returns an error if a host is a malformed network.
+func CheckNetwork(host string) error {
+	if !NamesNetwork(host) {
+		return nil
+	}
+	_, err := parseNetwork(host)
+	return err
+}
+
+// networkAdvice says how to correct a malformed network.
+func networkAdvice(host string) error {
+	text, _, _ := strings.Cut(host, "/")
+	addr, err := netip.ParseAddr(text)
+	switch {
+	case err != nil:
+		return errors.New("write one network such as 10.0.0.0/8 or 2001:db8::/32, without spaces, and IPv4 without leading zeros")
+	case addr.Is4In6(): // a client with such an address counts as an IPv4 client, so the network would be empty
+		return fmt.Errorf("write it as an IPv4 network, with the address %s and a prefix length of at most 32", addr.Unmap())
+	case addr.Zone() != "":
+		return errors.New("leave out the zone, because a network covers all interfaces")
+	}
+	return fmt.Errorf("after the slash, write a prefix length from 0 to %d, without leading zeros", addr.BitLen())
+}
+
+// networkOf returns the network that a host names. It returns the zero Prefix, which contains nothing, for any other host.
+func networkOf(host string) netip.Prefix {
+	if !NamesNetwork(host) {
+		return netip.Prefix{}
+	}
+	network, _ := parseNetwork(host) // a malformed network matches no client, as in Kafka
+	return network
+}
+
+// origin is where a client connects from.
+type origin struct {
+	host string // for the comparison with ACLs for a single host
+	// addresses is for the comparison with networks. It has the one address of a real client, and all addresses of a
+	// network that stands for its clients. It is the zero Prefix if the host is neither.
+	addresses netip.Prefix
+}
+
+func originOf(host string) origin {
+	network := networkOf(host)
+	if network.IsSingleIP() {
+		return origin{host: Host(network.Addr().String()), addresses: network}
+	}
+	if network.IsValid() {
+		return origin{host: host, addresses: network}
+	}
+	addr, _ := netip.ParseAddr(host) // the zero Addr yields an invalid Prefix
+	addr = addr.Unmap()
+	return origin{host: host, addresses: netip.PrefixFrom(addr, addr.BitLen())} // PrefixFrom drops a zone
+}
+
+// isIn reports whether all addresses of the origin are in a network.
+func (o *origin) isIn(network netip.Prefix) bool {
+	return network.Bits() <= o.addresses.Bits() && network.Contains(o.addresses.Addr())
+}
+
+// networks has the effects of ACLs for networks. A lookup takes one step for each distinct prefix length.
+type networks struct {
+	effects map[netip.Prefix]effect
+	lengths []int
+}
+
+func (n *networks) add(network netip.Prefix, added effect) {
+	e := n.effects[network]
+	e.add(added)
+	n.effects[network] = e
+	if !slices.Contains(n.lengths, network.Bits()) {
+		n.lengths = append(n.lengths, network.Bits())
+	}
+}
+
+// effectOn returns the sum of the effects of all networks that contain the origin.
+func (n *networks) effectOn(from *origin) (e effect) {
+	for _, length := range n.lengths {
+		if length <= from.addresses.Bits() {
+			e.add(n.effects[from.widened(length)])
+		}
+	}
+	return e
+}
+
+// widened returns the network with this prefix length that contains the origin. The length must not exceed that of the origin.
+func (o *origin) widened(length int) netip.Prefix {
+	return netip.PrefixFrom(o.addresses.Addr(), length).Masked()
+}
