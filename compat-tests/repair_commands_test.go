@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -75,9 +76,11 @@ func repair(t *testing.T, b *harness.Broker) {
 	runDocumented(t, b, `(gracchus doctor || true)  # shows gracchus txn abort --producer-id 4017
 gracchus group list --lag | cut -f 1,4 | tr '\t' =  # prints: billing=12`)
 	ran := 0
+	local := strings.NewReplacer("/var/lib/gracchus", b.Options.Dirs[0], "gracchus user add", "echo secret | gracchus user add",
+		"undo.json", filepath.Join(t.TempDir(), "undo.json")) // each line runs in its own folder
 	for _, block := range harness.Page(t, "docs/reference/repair.md").Fenced() {
 		for line := range strings.Lines(block.Text) {
-			line = strings.NewReplacer("/var/lib/gracchus", b.Options.Dirs[0], "gracchus user add", "echo secret | gracchus user add").Replace(strings.TrimSpace(line))
+			line = local.Replace(strings.TrimSpace(line))
 			runDocumented(t, b, line)
 			if ran++; strings.Contains(line, "abort --hanging") {
 				runDocumented(t, b, "gracchus consume orders --offset 1999 --exit --isolation-level read_committed  # prints: 2000, after")

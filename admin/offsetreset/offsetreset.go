@@ -1,4 +1,5 @@
-// Package offsetreset plans new offsets for a group, for the commands and the console. It is a Kafka client.
+// Package offsetreset plans new offsets for a group, for the commands and the console, and reads files of offsets.
+// It is a Kafka client.
 package offsetreset
 
 import (
@@ -21,15 +22,16 @@ type Target struct {
 	Earliest, Latest bool
 	Offset, Shift    *int64
 	At               *time.Time
+	Each             kadm.Offsets // an offset for each partition; one that is missing keeps the present offset
 }
 
-// Offset is a partition of a plan. It is also the output of "gracchus group reset-offsets --json".
+// Offset is a partition of a plan.
 type Offset struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Offset    *int64 `json:"offset"` // the present offset; null if there is none
-	NewOffset int64  `json:"newOffset"`
-	NewLag    int64  `json:"newLag"`
+	Topic     string
+	Partition int32
+	Offset    *int64 // the present offset; nil if there is none
+	NewOffset int64
+	NewLag    int64
 }
 
 // ErrNoPartition is the cause of a failure for a partition that its topic does not have.
@@ -78,6 +80,9 @@ func Plan(
 		}
 		gaps := allGaps[tp.Topic][tp.Partition]
 		asked := target.of(p.Offset, start, end, atTime, gaps)
+		if own, ok := target.Each.Lookup(tp.Topic, tp.Partition); ok {
+			asked = own.At
+		}
 		p.NewOffset = min(max(asked, start), end)
 		p.NewLag = gaps.Between(p.NewOffset, end)
 		plan = append(plan, p)

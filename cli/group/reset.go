@@ -1,9 +1,11 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,19 +24,42 @@ import (
 
 // This file has the command "group reset-offsets". A "queue" is a share group, and its "workers" are its members.
 
+// ResetOffset is one entry in the output of "group reset-offsets --json". --from-file reads that output again.
+type ResetOffset struct {
+	Group     string `json:"group"`
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    *int64 `json:"offset"` // before the reset; null if there was none
+	// NewOffset and NewLag are null only with --from-file, where the group is to have no offset.
+	NewOffset *int64 `json:"newOffset"`
+	NewLag    *int64 `json:"newLag"`
+}
+
+func (o ResetOffset) changes() bool {
+	if o.Offset == nil || o.NewOffset == nil {
+		return o.Offset != o.NewOffset
+	}
+	return *o.Offset != *o.NewOffset
+}
+
 func groupResetCommand(c *connect.Flags) *cobra.Command {
 	var chosen topicFlags
 	var execute bool
 	var to resetFlags
+	var file string
 	reset := cmdline.WithJSON(&cobra.Command{
-		Use:     "reset-offsets GROUP (--topic TOPIC | --all-topics) --to-…",
+		Use:     "reset-offsets GROUP ((--topic TOPIC | --all-topics) --to-… | --from-file FILE)",
 		Aliases: []string{"reset"},
 		Short:   "Set the offsets from which a group goes on",
 		Long: `Sets the offsets from which a group goes on. The group must have no running members.
 
 Without --execute this only shows what would change. Offsets outside the log become
-its start or its end. With --topic, a group that does not exist is created. The command
-warns in both cases.
+its start or its end. With --topic or --from-file, a group that does not exist is created.
+The command warns in both cases.
+
+To be able to undo a reset, save the output of --json. --from-file returns to the offsets
+before that reset, and deletes those that the group did not have. It also takes the CSV of
+kafka-consumer-groups --export. If the file has a mistake, nothing changes.
 
 A queue forgets what was acknowledged in the partitions that are reset: its workers get
 every record from the new offset on.
@@ -46,10 +71,14 @@ Times are ` + timetext.TimeHelp + `.`,
 		Example: `  gracchus group reset-offsets billing --topic orders --to-earliest
   gracchus group reset-offsets billing --topic orders:0,2 --to-offset 1500 --execute
   gracchus group reset-offsets billing --all-topics --to-datetime "2026-12-20 08:00" --execute
-  gracchus group reset-offsets billing --all-topics --by-duration 2h --execute`,
+  gracchus group reset-offsets billing --all-topics --by-duration 2h --execute --json > undo.json
+  gracchus group reset-offsets billing --from-file undo.json --execute`,
 		Args:              cmdline.Exactly(1, "the name of a group"),
 		ValidArgsFunction: c.CompleteGroups(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("from-file") {
+				return runResetFromFile(c, cmd, args[0], file, execute)
+			}
 			target, err := to.target(cmd, time.Now())
 			if err != nil {
 				return err
@@ -71,9 +100,10 @@ Times are ` + timetext.TimeHelp + `.`,
 	flags.Int64Var(&to.shift, "shift-by", 0, "by `n` records forward, or backward if n is negative")
 	flags.StringVar(&to.datetime, "to-datetime", "", "to the first record since this `time`")
 	flags.StringVar(&to.span, "by-duration", "", "to the first record within this `time span` until now")
+	flags.StringVar(&file, "from-file", "", "to the offsets in this `file`: saved --json, or CSV; - is the standard input")
 	flags.BoolVar(&execute, "execute", false, "set the offsets")
-	cmdline.OneOf(reset, "to-earliest", "to-latest", "to-current", "to-offset", "shift-by", "to-datetime", "by-duration")
-	chosen.addTo(reset)
+	cmdline.OneOf(reset, "to-earliest", "to-latest", "to-current", "to-offset", "shift-by", "to-datetime", "by-duration", "from-file")
+	chosen.addTo(reset, "from-file")
 	return reset
 }
 
@@ -94,34 +124,77 @@ func resetOffsets(
 	if err != nil {
 		return err
 	}
-	for _, warning := range offsetreset.Warnings(target, plan, time.Now()) {
-		output.Warn(cmd.ErrOrStderr(), warning)
+	output.WarnAll(cmd.ErrOrStderr(), offsetreset.Warnings(target, plan, time.Now()))
+	if err := carryOutReset(ctx, cl, cmd, g, plan, nil, execute); err != nil {
+		return err
 	}
+	return printReset(cmd, resetResult(name, plan, nil), execute)
+}
+
+// carryOutReset warns of what a reset does to the group. If execute is true, it sets some offsets, and deletes those in unset.
+func carryOutReset(
+	ctx context.Context, cl connect.Cluster, cmd *cobra.Command, g admin.Group, set, unset []offsetreset.Offset, execute bool,
+) error {
 	if warning := offsetreset.StateWarning(g); warning != "" { // a streams group keeps its state
 		output.Warn(cmd.ErrOrStderr(), warning)
 	}
 	if execute {
-		// Check the rights first. Otherwise the coordinator would commit only the readable topics, and leave the group half reset.
-		topics := offsetreset.Offsets(plan).TopicsSet().Topics()
-		if topic := offsetreset.UnreadableTopic(ctx, cl.Admin, topics); topic != "" {
-			return explain.For(kerr.TopicAuthorizationFailed, "", "topic %s", topic)
-		}
-		if err := offsetreset.Set(ctx, cl.Admin, g, plan); err != nil {
+		if err := changeOffsets(ctx, cl, g, set, unset); err != nil {
 			return err
 		}
 	}
-	if g.Missing() {
-		warnOfNewGroup(cmd, output.Printable(name), execute)
+	if g.Missing() && len(set) > 0 {
+		warnOfNewGroup(cmd, output.Printable(g.Name), execute)
 	}
+	return nil
+}
+
+func changeOffsets(ctx context.Context, cl connect.Cluster, g admin.Group, set, unset []offsetreset.Offset) error {
+	// Check the rights first. Otherwise the coordinator would commit only the readable topics, and leave the group half reset.
+	topics := offsetreset.Offsets(slices.Concat(set, unset)).TopicsSet().Topics()
+	if topic := offsetreset.UnreadableTopic(ctx, cl.Admin, topics); topic != "" {
+		return explain.For(kerr.TopicAuthorizationFailed, "", "topic %s", topic)
+	}
+	if len(set) > 0 {
+		if err := offsetreset.Set(ctx, cl.Admin, g, set); err != nil {
+			return err
+		}
+	}
+	// Delete last, because a group ends with its last offset.
+	if err := offsetreset.Unset(ctx, cl.Admin, g, unset); err != nil {
+		return fmt.Errorf("the offsets of the file are set, but those that it has as null are not deleted: %w", err)
+	}
+	return nil
+}
+
+// resetResult returns the entries of the output, sorted.
+func resetResult(group string, set, unset []offsetreset.Offset) []ResetOffset {
+	result := []ResetOffset{} // never nil, so that JSON shows [] and not null
+	for _, p := range set {
+		result = append(result, ResetOffset{
+			Group: group, Topic: p.Topic, Partition: p.Partition, Offset: p.Offset, NewOffset: &p.NewOffset, NewLag: &p.NewLag,
+		})
+	}
+	for _, p := range unset {
+		result = append(result, ResetOffset{Group: group, Topic: p.Topic, Partition: p.Partition, Offset: p.Offset})
+	}
+	slices.SortFunc(result, func(a, b ResetOffset) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return result
+}
+
+func printReset(cmd *cobra.Command, offsets []ResetOffset, executed bool) error {
 	table := output.NewTable(cmd.OutOrStdout(), "TOPIC", "PARTITION", "OFFSET", "NEW OFFSET", "NEW LAG")
-	for _, p := range plan {
+	for _, p := range offsets {
 		table.Add(p.Topic, p.Partition, p.Offset, p.NewOffset, p.NewLag)
 	}
-	if err := cmdline.PrintResult(cmd, plan, table.Print); err != nil {
+	if err := cmdline.PrintResult(cmd, offsets, table.Print); err != nil {
 		return err
 	}
-	if !execute && !cmdline.WantsJSON(cmd) {
-		fmt.Fprintln(cmd.ErrOrStderr(), "Nothing has changed. Add --execute to set the new offsets.")
+	if !executed && !cmdline.WantsJSON(cmd) {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Nothing has changed. Add --execute to set the new offsets, "+
+			"and --json > FILE to keep the old ones for --from-file.")
 	}
 	return nil
 }

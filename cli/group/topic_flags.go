@@ -17,11 +17,11 @@ type topicFlags struct {
 	all    bool
 }
 
-// addTo adds both flags to cmd. The user must give exactly one of them.
-func (f *topicFlags) addTo(cmd *cobra.Command) {
+// addTo adds both flags to cmd. The user must give exactly one of them, or of the alternative flags.
+func (f *topicFlags) addTo(cmd *cobra.Command, alternatives ...string) {
 	cmd.Flags().StringArrayVar(&f.topics, "topic", nil, "a `topic`, or some of its partitions as in orders:0,2; may be repeated")
 	cmd.Flags().BoolVar(&f.all, "all-topics", false, "all topics for which the group has offsets")
-	cmdline.OneOf(cmd, "topic", "all-topics")
+	cmdline.OneOf(cmd, append([]string{"topic", "all-topics"}, alternatives...)...)
 }
 
 // partitions returns the chosen partitions. An empty set means all topics, and a topic without partitions means all its partitions.

@@ -1,16 +1,17 @@
 package kafkatools
 
 import (
-	"bytes"
 	"context"
-	"encoding/csv"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
 	"github.com/gracchus-mq/gracchus/cli/connect"
-	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/cli/group"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // resetTargets are the options that choose the new offsets, besides --from-file.
@@ -20,6 +21,7 @@ var resetTargets = []string{"to-earliest", "to-latest", "to-current", "to-offset
 type reset struct {
 	group string
 	flags []string
+	file  *offsetreset.File // the group's part of --from-file; nil if flags choose the offsets
 }
 
 func resetOffsets(c *call, groups []string) error {
@@ -34,17 +36,17 @@ func resetOffsets(c *call, groups []string) error {
 		return err
 	}
 	if c.has("execute") && len(resets) > 1 { // try them all first, so that a mistake changes nothing
-		if _, err := runResets(c.quiet(), resets); err != nil {
+		if _, err := runResets(c.quiet(), resets, false); err != nil {
 			return err
 		}
 	}
-	rows, err := runResets(c, resets, c.pass("execute")...)
+	rows, err := runResets(c, resets, c.has("execute"))
 	if err != nil {
 		return err
 	}
 	switch {
 	case c.has("export"):
-		return exportOffsets(c, rows)
+		exportOffsets(c, rows)
 	case len(groups) == 0:
 		c.printf("\n")
 	default:
@@ -104,64 +106,88 @@ func resettableGroups(c *call, names []string) (idle []string, err error) {
 	return idle, err
 }
 
-// readResets reads the file of --from-file, and keeps the lines of these groups. A line is "group,topic,partition,offset". With one
-// --group, the first field may be missing.
+// readResets reads the file of --from-file, and keeps the entries of these groups.
 func readResets(c *call, groups []string) (resets []reset, err error) {
-	file := c.get("from-file")
-	content, err := readText(file)
+	file, err := group.ReadOffsetFile(c.cmd, c.get("from-file"))
 	if err != nil {
 		return nil, err
 	}
-	lines, err := csv.NewReader(bytes.NewReader(content)).ReadAll()
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
+	byGroup := file.ByGroup()
+	if byGroup[""] != nil && !hasOneGroup(c) {
+		return nil, fmt.Errorf("%s: each line needs group,topic,partition,offset; with one --group, topic,partition,offset", file.Name)
 	}
-	for _, fields := range lines {
-		if len(fields) == 3 && hasOneGroup(c) {
-			fields = append([]string{c.get("group")}, fields...)
+	var missing []string
+	for _, name := range groups {
+		part := byGroup[name]
+		if hasOneGroup(c) {
+			part = file // its entries need not name the group
 		}
-		if len(fields) != 4 {
-			return nil, fmt.Errorf("%s: each line needs group,topic,partition,offset; with one --group, topic,partition,offset", file)
+		if part == nil {
+			missing = append(missing, name)
+			continue
 		}
-		if slices.Contains(groups, fields[0]) {
-			resets = append(resets, reset{group: fields[0], flags: []string{"--topic=" + fields[1] + ":" + fields[2], "--to-offset=" + fields[3]}})
+		own, _, err := part.For(name)
+		if err != nil {
+			return nil, err
 		}
+		resets = append(resets, reset{group: name, file: own})
+	}
+	if len(missing) > 0 {
+		problem := fmt.Sprintf("%s has no offsets of these groups: %s", file.Name, text.List(missing, 5))
+		if len(resets) == 0 {
+			return nil, errors.New(problem)
+		}
+		c.warn(problem)
 	}
 	return resets, nil
 }
 
 func hasOneGroup(c *call) bool { return len(c.values["group"]) == 1 }
 
-// runResets returns a row for each partition: the group, the topic, the partition and the new offset.
-func runResets(c *call, resets []reset, flags ...string) (rows [][]any, err error) {
+// runResets returns a row for each partition with a new offset: the group, the topic, the partition and that offset.
+func runResets(c *call, resets []reset, execute bool) (rows [][]any, err error) {
 	for _, r := range resets {
-		var plan []offsetreset.Offset
-		if err := c.captureJSON(&plan, "group", "reset-offsets", slices.Concat(r.flags, flags, []string{"--", r.group})...); err != nil {
+		offsets, err := r.run(c, execute)
+		if err != nil {
 			return nil, err
 		}
-		for _, p := range plan {
-			rows = append(rows, []any{r.group, p.Topic, p.Partition, p.NewOffset})
+		for _, p := range offsets {
+			if p.NewOffset != nil {
+				rows = append(rows, []any{r.group, p.Topic, p.Partition, *p.NewOffset})
+			}
 		}
 	}
 	return rows, nil
 }
 
-// exportOffsets prints the format of --from-file.
-func exportOffsets(c *call, rows [][]any) error {
-	var lines [][]string
-	for _, row := range rows {
-		if hasOneGroup(c) {
-			row = row[1:]
-		}
-		var fields []string
-		for _, cell := range row {
-			fields = append(fields, output.Printable(fmt.Sprint(cell)))
-		}
-		lines = append(lines, fields)
+func (r reset) run(c *call, execute bool) (offsets []group.ResetOffset, err error) {
+	if r.file == nil {
+		args := slices.Concat(r.flags, []string{fmt.Sprint("--execute=", execute), "--", r.group})
+		err = c.captureJSON(&offsets, "group", "reset-offsets", args...)
+		return offsets, err
 	}
-	if err := csv.NewWriter(c.cmd.OutOrStdout()).WriteAll(lines); err != nil {
+	err = c.withCluster(func(ctx context.Context, cl connect.Cluster) (err error) {
+		offsets, err = group.ResetFromFile(ctx, cl, c.cmd, r.group, r.file, execute)
 		return err
+	})
+	return offsets, err
+}
+
+// exportOffsets prints the format of --from-file.
+func exportOffsets(c *call, rows [][]any) {
+	for _, row := range rows {
+		if !hasOneGroup(c) {
+			c.printf("%s,", csvCell(row[0].(string)))
+		}
+		c.printf("%s,%d,%d\n", row[1:]...)
 	}
 	c.printf("\n")
-	return nil
+}
+
+// csvCell quotes the name of a group where needed. csv.Writer would not quote a space at the end, which --from-file then drops.
+func csvCell(name string) string {
+	if !strings.ContainsAny(name, `," `) {
+		return name
+	}
+	return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
 }
