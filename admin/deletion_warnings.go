@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
 // This file warns the user before a command deletes topics or records that something else still needs:
@@ -178,7 +180,7 @@ func queueWarnings(ctx context.Context, cl *kgo.Client, deleted []string) (warni
 	return warnings
 }
 
-// TrimWarnings says which queues still need the records that a plan deletes from a topic.
+// TrimWarnings says which queues and consumer groups still need the records that a plan deletes from a topic.
 func TrimWarnings(ctx context.Context, cl *kgo.Client, topic string, plan []TrimmedPartition) (warnings []string) {
 	trimmed := map[int32]TrimmedPartition{}
 	for _, p := range plan {
@@ -197,8 +199,7 @@ func TrimWarnings(ctx context.Context, cl *kgo.Client, topic string, plan []Trim
 			if t, found := trimmed[p.Partition]; found && p.Topic == topic {
 				// The queue is done with all records below p.StartOffset. It loses at most the deleted records from there on, and
 				// at most as many as it has not finished (p.Lag).
-				deletedAhead := t.NewStartOffset - max(p.StartOffset, t.StartOffset)
-				unfinished += max(min(p.Lag, deletedAhead), 0)
+				unfinished += max(min(p.Lag, t.deletesAfter(p.StartOffset)), 0)
 			}
 		}
 		if unfinished > 0 {
@@ -209,6 +210,44 @@ func TrimWarnings(ctx context.Context, cl *kgo.Client, topic string, plan []Trim
 			warnings = append(warnings, fmt.Sprintf("%s has %s of queue %s that nobody has sent back. "+
 				"A deleted letter cannot be sent back.", topic, text.Count(q.Dead, "dead letter"), q.Name))
 		}
+	}
+	return append(warnings, groupTrimWarnings(ctx, cl, topic, trimmed)...)
+}
+
+// deletesAfter returns how many offsets the trim deletes from an offset on.
+func (t TrimmedPartition) deletesAfter(offset int64) int64 {
+	return max(t.NewStartOffset-max(offset, t.StartOffset), 0)
+}
+
+// groupTrimWarnings names the first consumer groups that have not read the trimmed records, and counts the others.
+func groupTrimWarnings(ctx context.Context, cl *kgo.Client, topic string, trimmed map[int32]TrimmedPartition) (warnings []string) {
+	asking, cancel := context.WithTimeout(ctx, WarningPatience)
+	defer cancel()
+	listed, _ := ListGroups(asking, cl)
+	groups := slices.DeleteFunc(listed, func(g Group) bool { return g.IsQueue() || IsPositionGroup(g.Name) })
+	if len(groups) == 0 {
+		return nil
+	}
+	recordsEnds := partitionReports[int64](ctx, cl, replicastatus.RecordsEndName, map[string]bool{topic: true})[topic]
+	unread := map[string]int64{} // by group
+	for some := range GroupsInParts(ctx, groups) {
+		for i, lag := range committedAt(ctx, cl, some, anyOffsets) {
+			for _, p := range lag.Partitions {
+				recordsEnd, isReported := recordsEnds[p.Partition]
+				lacksOnlyMarkers := isReported && p.Committed >= recordsEnd
+				n := trimmed[p.Partition].deletesAfter(p.Committed)
+				if n > 0 && p.Topic == topic && p.Committed >= 0 && !lacksOnlyMarkers {
+					unread[some[i].Name] += n
+				}
+			}
+		}
+	}
+	const most = 5
+	for i, name := range slices.Sorted(maps.Keys(unread)) {
+		if i == most {
+			return append(warnings, text.CountAs(len(unread)-most, "more group has", "more groups have")+" not read some of these records.")
+		}
+		warnings = append(warnings, fmt.Sprintf("group %s has not read up to %d of these records. It will skip them.", name, unread[name]))
 	}
 	return warnings
 }

@@ -37,6 +37,7 @@ type PartitionLag struct {
 	Committed int64        // negative if there is none
 	End       int64        // the high watermark, or diagnose.Unknown
 	Member    *GroupMember // nil if nobody reads the partition
+	start     int64        // the log start offset, or 0 if it is unknown
 	inGaps    int64        // how many offsets from Committed to End have no record, because a loss has left a gap
 }
 
@@ -46,6 +47,10 @@ func (p PartitionLag) Lag() int64 {
 		return diagnose.Unknown
 	}
 	return max(p.End-p.Committed-p.inGaps, 0)
+}
+
+func (p PartitionLag) position(group string) diagnose.Position {
+	return diagnose.Position{Group: group, Topic: p.Topic, Partition: p.Partition, Offset: p.Committed, End: p.End}
 }
 
 // Compare sorts by topic and partition.

@@ -28,21 +28,7 @@ const groupsPerRequest = 200
 func LagsAt(
 	ctx context.Context, client *kgo.Client, groups []Group, metadata func(context.Context) (*kmsg.MetadataResponse, error),
 ) ([]GroupLag, error) {
-	lags := make([]GroupLag, len(groups))
-	coordinated := map[int32][]namedLag{}
-	for i, g := range groups {
-		coordinated[g.Coordinator] = append(coordinated[g.Coordinator], namedLag{g.Name, &lags[i]})
-	}
-	var asking sync.WaitGroup
-	for coordinator, all := range coordinated {
-		asking.Go(func() {
-			for part := range slices.Chunk(all, groupsPerRequest) {
-				fetchOffsets(ctx, client.Broker(int(coordinator)), part)
-			}
-		})
-	}
-	asking.Wait()
-
+	lags := committedAt(ctx, client, groups, anyOffsets)
 	topics := map[string]bool{}
 	for _, lag := range lags {
 		for _, p := range lag.Partitions {
@@ -64,6 +50,28 @@ func LagsAt(
 	logs.fillIn(lags) // gives each partition its end offset
 	leaveOutGaps(ctx, client, lags)
 	return lags, logs.err
+}
+
+// The values of RequireStable in OffsetFetch. With stableOffsets, a partition fails while a commit is under way.
+const anyOffsets, stableOffsets = false, true
+
+// committedAt asks the coordinators of groups for the committed offsets. The lags have no ends.
+func committedAt(ctx context.Context, client *kgo.Client, groups []Group, requireStable bool) []GroupLag {
+	lags := make([]GroupLag, len(groups))
+	coordinated := map[int32][]namedLag{}
+	for i, g := range groups {
+		coordinated[g.Coordinator] = append(coordinated[g.Coordinator], namedLag{g.Name, &lags[i]})
+	}
+	var asking sync.WaitGroup
+	for coordinator, all := range coordinated {
+		asking.Go(func() {
+			for part := range slices.Chunk(all, groupsPerRequest) {
+				fetchOffsets(ctx, client.Broker(int(coordinator)), part, requireStable)
+			}
+		})
+	}
+	asking.Wait()
+	return lags
 }
 
 // namedLag is the result for one group.
@@ -92,9 +100,10 @@ type withTopicNames struct{ *kmsg.OffsetFetchRequest }
 func (withTopicNames) MaxVersion() int16 { return 9 }
 
 // fetchOffsets asks one coordinator for the committed offsets of some groups.
-func fetchOffsets(ctx context.Context, coordinator kmsg.Requestor, groups []namedLag) {
+func fetchOffsets(ctx context.Context, coordinator kmsg.Requestor, groups []namedLag, requireStable bool) {
 	byName := make(map[string]namedLag, len(groups))
 	req := kmsg.NewPtrOffsetFetchRequest()
+	req.RequireStable = requireStable
 	for _, g := range groups {
 		byName[g.group] = g
 		one := kmsg.NewOffsetFetchRequestGroup()

@@ -16,33 +16,38 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
-// gapsTimeout limits the wait for the gaps of logs. Without them, a lag is only too high.
-const gapsTimeout = 3 * time.Second
+// leadersTimeout limits the wait for the leaders' reports on their logs. Without them, a lag or a loss is only less exact.
+const leadersTimeout = 3 * time.Second
 
 // TopicGaps has the gaps of logs (record.Gap), by topic and partition.
 type TopicGaps map[string]map[int32]record.Gaps
 
-// listGaps asks the leaders of topics for their gaps. It ignores errors, because Kafka reports no gaps.
+// listGaps asks the leaders of topics for their gaps.
 func listGaps(ctx context.Context, client *kgo.Client, topics map[string]bool) TopicGaps {
+	return partitionReports[record.Gaps](ctx, client, replicastatus.GapsName, topics)
+}
+
+// partitionReports asks the leaders of topics for a report that has a T for each partition. The result is by topic and partition. It ignores
+// errors, because Kafka has no such reports.
+func partitionReports[T any](ctx context.Context, client *kgo.Client, name string, topics map[string]bool) map[string]map[int32]T {
 	if len(topics) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, gapsTimeout)
+	ctx, cancel := context.WithTimeout(ctx, leadersTimeout)
 	defer cancel()
 	topicsByLeader := leadersOfTopics(ctx, client, slices.Collect(maps.Keys(topics)))
 	senderTo := func(broker int32) configreport.Send { return client.Broker(int(broker)).Request }
-	reports := configreport.AskBrokers[map[int32]record.Gaps](
-		ctx, senderTo, kmsg.ConfigResourceTypeTopic, replicastatus.GapsName, topicsByLeader)
-	gaps := TopicGaps{}
+	reports := configreport.AskBrokers[map[int32]T](ctx, senderTo, kmsg.ConfigResourceTypeTopic, name, topicsByLeader)
+	values := map[string]map[int32]T{}
 	for _, ofLeader := range reports {
 		for topic, result := range ofLeader {
-			if gaps[topic] == nil {
-				gaps[topic] = map[int32]record.Gaps{}
+			if values[topic] == nil {
+				values[topic] = map[int32]T{}
 			}
-			maps.Copy(gaps[topic], result.Report)
+			maps.Copy(values[topic], result.Report)
 		}
 	}
-	return gaps
+	return values
 }
 
 // Gaps returns the gaps of the logs, as far as their leaders report them in time. It sends no request for short logs.

@@ -62,6 +62,7 @@ func (g *GroupLag) setEnds(logs *lagLogs) {
 		p := &g.Partitions[i]
 		p.End = diagnose.Unknown
 		if b, known := logs.bounds[topicPartition{p.Topic, p.Partition}]; known {
+			p.start = b.start
 			p.End = b.end
 		} else if p.Committed >= 0 && !logs.deleted[p.Topic] {
 			g.complete = false

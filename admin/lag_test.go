@@ -119,13 +119,13 @@ func TestUnsentLetters(t *testing.T) {
 func TestRetentionOf(t *testing.T) {
 	for _, test := range []struct {
 		policy, ms, bytes string
-		want              diagnose.QueueRetention
+		want              diagnose.RetentionRisk
 	}{
-		{"delete", "1000", "5", diagnose.QueueRetention{Time: time.Second, Bytes: 5}},
-		{"delete", "-1", "-1", diagnose.QueueRetention{Time: -1, Bytes: -1}},
-		{"delete", "9223372036854775807", "", diagnose.QueueRetention{Time: -1, Bytes: -1}},
-		{"compact", "1000", "5", diagnose.QueueRetention{Time: -1, Bytes: -1, Compacted: true}},
-		{"compact,delete", "0", "0", diagnose.QueueRetention{Compacted: true}},
+		{"delete", "1000", "5", diagnose.RetentionRisk{Time: time.Second, Bytes: 5}},
+		{"delete", "-1", "-1", diagnose.RetentionRisk{Time: -1, Bytes: -1}},
+		{"delete", "9223372036854775807", "", diagnose.RetentionRisk{Time: -1, Bytes: -1}},
+		{"compact", "1000", "5", diagnose.RetentionRisk{Time: -1, Bytes: -1, Compacted: true}},
+		{"compact,delete", "0", "0", diagnose.RetentionRisk{Compacted: true}},
 	} {
 		got := retentionOf(map[string]string{"cleanup.policy": test.policy, "retention.ms": test.ms, "retention.bytes": test.bytes})
 		if got != test.want {

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,27 +13,47 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
-// GroupsBeyondEnd returns the committed offsets of consumer groups that are beyond the end of their log. The groups must come from
-// [ListGroupsAt]. The ends are read after the offsets, so a group that commits meanwhile does not seem to be ahead.
-// The error says why some offsets were not checked.
-func GroupsBeyondEnd(ctx context.Context, q TopicQuery, groups []Group) (beyond []diagnose.Position, err error) {
+// OffsetFindings is what [CheckGroupOffsets] has found.
+type OffsetFindings struct {
+	BeyondEnd []diagnose.Position // the offsets that are beyond the end of their log
+	Losses    []diagnose.Problem  // of the groups that retention has overtaken, or is about to
+	Gaps      []diagnose.Gap      // what was not checked
+}
+
+var errNoLeader = errors.New("some of their partitions have no leader that responds")
+
+// CheckGroupOffsets compares the committed offsets of consumer groups with their logs. The groups must come from [ListGroupsAt].
+// The ends are read after the offsets, so a group that commits meanwhile does not seem to be ahead.
+func CheckGroupOffsets(ctx context.Context, q TopicQuery, groups []Group) (f OffsetFindings) {
 	metadata := func(context.Context) (*kmsg.MetadataResponse, error) { return withReachableLeaders(q.Metadata), nil }
+	r := groupLossReader{client: q.Client, patience: q.patience()}
+	const what = "some committed offsets"
 	for some := range GroupsInParts(ctx, groups) {
 		limited, cancel := context.WithTimeout(ctx, q.patience())
-		lags, lagErr := LagsAt(limited, q.Client, some, metadata)
+		lags, err := LagsAt(limited, q.Client, some, metadata)
 		cancel()
+		r.addGap(what, err)
 		for i, lag := range lags {
-			err = firstNonNil([]error{err, lagErr, lag.Err})
+			r.addGap(what, lag.Err)
+			if !lag.complete {
+				r.addGap(what, errNoLeader)
+			}
 			slices.SortFunc(lag.Partitions, PartitionLag.Compare)
 			for _, p := range lag.Partitions {
-				position := diagnose.Position{Group: some[i].Name, Topic: p.Topic, Partition: p.Partition, Offset: p.Committed, End: p.End}
-				if position.IsBeyondEnd() {
-					beyond = append(beyond, position)
+				if position := p.position(some[i].Name); position.IsBeyondEnd() {
+					f.BeyondEnd = append(f.BeyondEnd, position)
 				}
 			}
 		}
+		backlogs := backlogsOf(some, lags)
+		r.findDeleted(ctx, some, backlogs)
+		r.addRetention(ctx, backlogs)
+		r.addBacklogs(backlogs)
 	}
-	return beyond, err
+	r.addSkips(ctx, groups)
+	f.Losses = r.losses.Problems()
+	f.Gaps = r.gaps
+	return f
 }
 
 // withReachableLeaders returns the metadata without the partitions whose leader is not among its brokers.
@@ -49,7 +70,7 @@ func withReachableLeaders(metadata *kmsg.MetadataResponse) *kmsg.MetadataRespons
 	return &reachable
 }
 
-// QueuesBeyondEnd is like GroupsBeyondEnd for the result of [Queues], which also reads the ends last.
+// QueuesBeyondEnd returns the start offsets that are beyond the end of their log. [Queues] also reads the ends last.
 func QueuesBeyondEnd(queues []diagnose.Queue) (beyond []diagnose.Position) {
 	for _, q := range queues {
 		for _, p := range q.Partitions {

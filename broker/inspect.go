@@ -27,6 +27,7 @@ func (p *parts) inspect() inspect.Parts {
 		Replicas:       p.replicas,
 		Coordinators:   p.coordinators,
 		Shares:         p.shares,
+		GroupLosses:    p.groupLosses,
 		QueueLosses:    p.queueLosses,
 		Controller:     p.controller,
 		Failover:       p.failover,

@@ -20,6 +20,7 @@ const (
 	relayLogger             = "gracchus.relay"
 	mirrorLogger            = "gracchus.mirror"
 	tieringLogger           = "kafka.log.remote.RemoteLogManager"
+	groupLogger             = "kafka.coordinator.group.GroupCoordinator"
 	shareLogger             = "kafka.server.share.SharePartitionManager"
 	configLogger            = "kafka.server.DynamicBrokerConfig"
 	topicLogger             = "kafka.server.ZkAdminManager"

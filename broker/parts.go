@@ -119,6 +119,7 @@ type parts struct {
 	shares              *share.Manager // delivers records to share groups ("queues")
 	lags                *lag.Reporter
 	queues              *lag.QueueReporter
+	groupLosses         *lag.GroupLosses // finds the records that were deleted before a consumer group had read them
 	queueLosses         *lag.QueueLosses // finds the records that were deleted before a queue had finished them
 	controller          *controller.Controller
 	controllerShortages budget.Shortages // counts the elections in which the broker lacked the memory to be the controller
@@ -206,6 +207,7 @@ func (p *parts) phases() []lifecycle.Phase {
 		{Name: "server", Start: p.startServer, Drain: p.drainServer, Stop: lifecycle.StopOf(&p.server)},
 		{Name: "copies to tiered storage", Start: p.startTiering, Drain: p.drainTiering},
 		{Name: "metrics", Start: p.addMetrics, Stop: lifecycle.PlainStopOf(&p.queueLosses, (*lag.QueueLosses).Stop)},
+		{Name: "losses of groups", Start: lifecycle.StartOf(&p.groupLosses), Stop: lifecycle.PlainStopOf(&p.groupLosses, (*lag.GroupLosses).Stop)},
 		{Name: "budgets", Start: p.budgets.Start, Stop: p.budgets.Stop},
 		// The coordinators stop after the server has drained, so no commit is under way. If transaction markers are still unwritten,
 		// the transaction coordinator on another broker writes them when it takes over.

@@ -128,6 +128,11 @@ func exposeAllMetrics(t *testing.T) string {
 	if _, err := admin.AlterShareGroupOffsets(ctx, "workers", start); err != nil {
 		t.Fatal(err)
 	}
+	simulator.CreateTopic(t, c, "expiring", 1, map[string]string{"retention.ms": "1000"})
+	simulator.Produce(t, c, "expiring", 1, "a")
+	if err := admin.CommitAllOffsets(ctx, "overtaken", kadm.Offsets{"expiring": {0: {Topic: "expiring", LeaderEpoch: -1}}}); err != nil {
+		t.Fatal(err)
+	}
 	worker := h.Client(t, kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
 	defer worker.Close()
 	if err := worker.PollFetches(ctx).Err(); err != nil {

@@ -48,6 +48,7 @@ func (p *parts) addMetrics(context.Context) error {
 		p.shares.WriteMetrics(w)
 		writeLags(w)
 		writeQueues(w)
+		p.groupLosses.WriteMetrics(w)
 		p.queueLosses.WriteMetrics(w)
 	})
 	return nil

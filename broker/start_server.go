@@ -115,9 +115,10 @@ func (p *parts) routes() ([]server.Route, error) {
 	p.mirrors = newMirrors(p)
 	p.lags = &lag.Reporter{Groups: p.coordinators.Groups, View: p.view, Peers: p.peers, Replicas: p.replicas}
 	p.queues = &lag.QueueReporter{Reporter: p.lags, States: p.coordinators.ShareClient, BrokerID: p.id, Status: p.shares.Status}
+	p.groupLosses = lag.NewGroupLosses(p.lags, p.levels.Logger(groupLogger))
 	// The reporter tells consoles and "gracchus doctor" about this broker, including its partitions that wait for other replicas.
 	waits := func() reporter.Waits { return reporter.WaitsOf(p.id, p.replicas.Waits(), p.view.Snapshot()) }
-	p.reporter = &reporter.Reporter{Local: p.diagnosis, Waits: waits, Groups: p.coordinators.Groups}
+	p.reporter = &reporter.Reporter{Local: p.diagnosis, Waits: waits, Groups: p.coordinators.Groups, GroupLosses: p.groupLosses.Losses}
 	metadata := api.NewMetadataCache(p.view, p.sizes.MetadataCacheBytes())
 	p.budgets.Add(metadata.Budgets)
 	deps := api.Deps{

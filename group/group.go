@@ -18,6 +18,7 @@ type group struct {
 	limits *Limits
 
 	offsets    offsets
+	committers Committers // since the last call of TakeProgress
 	copies     copies     // the group's offsets in another cluster, as a mirror has copied them
 	membership membership // never nil
 	dead       bool       // the group was deleted, or moved to another coordinator
@@ -74,7 +75,8 @@ func (g *group) status() status {
 
 // Loaded is the first step after the group was read from the log.
 func (g *group) Loaded(now time.Time, fx *effects) {
-	g.offsets.topicRevision++ // tells the coordinator that the group's topics may have changed
+	g.offsets.topicRevision++           // tells the coordinator that the group's topics may have changed
+	g.offsets.committed.resetProgress() // the commits in the log are no progress
 	if len(g.leftovers) > 0 {
 		fx.Write(&tombstones{groupID: g.id, membershipKeys: g.leftovers, timeMS: now.UnixMilli()})
 		g.leftovers = nil

@@ -12,7 +12,7 @@ const (
 	protocolBytes       = 56
 	pendingMemberBytes  = 110 // a member id that was handed out, but with which no client has joined yet
 	topicBytes          = 190 // a topic with offsets, including the group's entry in the index from topics to groups
-	offsetBytes         = 42
+	offsetBytes         = 50
 	optionalFieldsBytes = 30  // in addition, for an offset with metadata or an expiry time
 	openOffsetBytes     = 150 // an offset in an open transaction
 

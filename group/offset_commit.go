@@ -19,6 +19,7 @@ type Commit struct {
 	// Producer is the producer of a TxnOffsetCommit, and otherwise nil. Its offsets become valid when
 	// its transaction is committed.
 	Producer   *Producer
+	ClientID   string // of an OffsetCommit request
 	MemberID   string
 	InstanceID *string
 	Generation int32 // NoGeneration if the client is not in the group, and before version 1
@@ -107,6 +108,7 @@ func (g *group) commit(now time.Time, c *Commit, fx *effects) {
 		return
 	}
 	g.offsets.beginCommit(c)
+	g.committers = g.committers.With(c.committer())
 	c.timeMS = now.UnixMilli()
 	fx.Write(c.asWrite())
 }

@@ -33,6 +33,7 @@ type offsetEntry struct {
 	partition   int32
 	leaderEpoch int32
 	offset      int64
+	previous    int64 // see OffsetProgress.Previous
 	commitMS    int64
 	batchOffset int64 // where the commit is in __consumer_offsets; of two commits, the one with the higher batchOffset wins
 }
@@ -139,8 +140,10 @@ func (t *offsetTable) put(tp protocol.TopicPartition, o storedOffset) (added boo
 	e := offsetEntry{partition: tp.Partition, leaderEpoch: o.LeaderEpoch, offset: o.Offset, commitMS: o.CommitMS, batchOffset: o.batchOffset}
 	if found {
 		t.memory -= of.size(i)
+		e.previous = of.entries[i].previous
 		of.entries[i] = e
 	} else {
+		e.previous = o.Offset
 		of.insert(i, e)
 		t.n++
 	}

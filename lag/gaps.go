@@ -128,15 +128,7 @@ func (r *Reporter) ownGaps(tp protocol.TopicPartition) (gaps record.Gaps, isKnow
 func (r *Reporter) askForGaps(ctx context.Context, terms []leaderTerm) map[leaderTerm]record.Gaps {
 	ctx, cancel := context.WithTimeout(ctx, gapsTimeout)
 	defer cancel()
-	topics := map[int32][]string{}
-	for _, term := range terms {
-		topics[term.leader] = append(topics[term.leader], term.Topic)
-	}
-	for leader, names := range topics {
-		slices.Sort(names)
-		topics[leader] = slices.Compact(names)
-	}
-	results := configreport.AskBrokers[map[int32]record.Gaps](ctx, r.senderTo, kmsg.ConfigResourceTypeTopic, replicastatus.GapsName, topics)
+	results := askLeaders[record.Gaps](ctx, r, replicastatus.GapsName, terms)
 	reported := map[leaderTerm]record.Gaps{}
 	for _, term := range terms {
 		result := results[term.leader][term.Topic]
@@ -146,6 +138,21 @@ func (r *Reporter) askForGaps(ctx context.Context, terms []leaderTerm) map[leade
 		}
 	}
 	return reported
+}
+
+// askLeaders asks the leaders of terms for a report that has a T for each partition. The result is by leader and topic.
+func askLeaders[T any](
+	ctx context.Context, r *Reporter, name string, terms []leaderTerm,
+) map[int32]map[string]configreport.Result[map[int32]T] {
+	topics := map[int32][]string{}
+	for _, term := range terms {
+		topics[term.leader] = append(topics[term.leader], term.Topic)
+	}
+	for leader, names := range topics {
+		slices.Sort(names)
+		topics[leader] = slices.Compact(names)
+	}
+	return configreport.AskBrokers[map[int32]T](ctx, r.senderTo, kmsg.ConfigResourceTypeTopic, name, topics)
 }
 
 // senderTo returns the function that asks a broker for a report.

@@ -1,4 +1,4 @@
-// Package lag computes the lag of consumer groups and share groups.
+// Package lag computes the lag of consumer groups and share groups, and counts the records that they lose to retention.
 package lag
 
 import (

@@ -15,7 +15,7 @@ import (
 
 const (
 	lossInterval    = time.Minute      // between two checks
-	lossReadTimeout = 10 * time.Second // the timeout of each of the two reads in a check
+	lossReadTimeout = 10 * time.Second // the timeout of each read in a check
 )
 
 // QueueLosses counts the "lost" records of the share groups that this broker coordinates. These are records that a group has not
@@ -33,11 +33,11 @@ type QueueLosses struct {
 
 // loss is the number of lost records of one queue in one partition.
 type loss struct {
-	queuePartition
+	groupPartition
 	records int64
 }
 
-type queuePartition struct {
+type groupPartition struct {
 	group string
 	protocol.TopicPartition
 }
@@ -65,14 +65,14 @@ func (l *QueueLosses) check(ctx context.Context) {
 	defer cancel()
 	queues := l.reporter.Queues(ctx)
 
-	before := map[queuePartition]int64{}
+	before := map[groupPartition]int64{}
 	for _, old := range *l.latest.Load() {
-		before[old.queuePartition] = old.records
+		before[old.groupPartition] = old.records
 	}
 	var losses []loss
 	for _, q := range queues {
 		for _, p := range q.Lags {
-			key := queuePartition{q.Group, p.TopicPartition}
+			key := groupPartition{q.Group, p.TopicPartition}
 			records := before[key] // the number of lost records; it stays as it was if the log start offset or the lag is unknown
 			if start, asked := starts[p.TopicPartition]; asked && start != Unknown && p.Lag != Unknown {
 				// If the lag is larger than the whole log, the difference must have been deleted.
@@ -84,7 +84,7 @@ func (l *QueueLosses) check(ctx context.Context) {
 					"start workers, or raise the topic's retention",
 					"group", q.Group, "partition", p.TopicPartition.String(), "records", records-before[key], "workers", q.Workers)
 			}
-			losses = append(losses, loss{queuePartition: key, records: records})
+			losses = append(losses, loss{groupPartition: key, records: records})
 		}
 	}
 	l.latest.Store(&losses)
@@ -101,10 +101,15 @@ func (l *QueueLosses) readLogStarts(ctx context.Context) map[protocol.TopicParti
 			}
 		}
 	}
+	l.reporter.fetchLogStarts(ctx, starts)
+	return starts
+}
+
+// fetchLogStarts is like FetchEnds for the log start offsets, and has its own timeout.
+func (r *Reporter) fetchLogStarts(ctx context.Context, starts map[protocol.TopicPartition]int64) {
 	ctx, cancel := context.WithTimeout(ctx, lossReadTimeout)
 	defer cancel()
-	l.reporter.fetchOffsets(ctx, replica.Earliest, starts)
-	return starts
+	r.fetchOffsets(ctx, replica.Earliest, starts)
 }
 
 // WriteMetrics writes the result of the latest check, by group and topic.

@@ -42,6 +42,7 @@ type Partition struct {
 	upheld            upheldObjections // the objections of followers that have ended a leadership of this broker
 
 	gapList atomic.Pointer[gapList] // the last result of Replicas.Gaps, or nil
+	misses  atomic.Pointer[[]miss]  // the latest fetches of deleted records, or nil; replaced, and never changed in place
 }
 
 // shared is what all partitions of a broker have in common.

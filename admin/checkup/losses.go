@@ -19,14 +19,15 @@ func (e *examination) checkLosses(ctx context.Context) (o outcome) {
 	return o
 }
 
-// checkGroupOffsets finds the groups whose offset is beyond the end of a log. checkQueues does that for queues.
+// checkGroupOffsets finds the groups whose offset is beyond the end of a log, or which retention overtakes. checkQueues does that for queues.
 func (e *examination) checkGroupOffsets(ctx context.Context) (o outcome) {
 	listed, _ := e.listGroups(ctx) // checkQueues reports this error
 	groups, _ := admin.SplitGroups(listed)
 	slices.SortFunc(groups, func(a, b admin.Group) int { return strings.Compare(a.Name, b.Name) })
-	beyond, err := admin.GroupsBeyondEnd(ctx, e.topicQuery(), groups)
-	o.skip("some committed offsets", err)
-	e.addPositions(ctx, &o, beyond)
+	found := admin.CheckGroupOffsets(ctx, e.topicQuery(), groups)
+	o.gaps = found.Gaps
+	o.add(found.Losses)
+	e.addPositions(ctx, &o, found.BeyondEnd)
 	return o
 }
 

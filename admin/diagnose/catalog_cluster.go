@@ -173,6 +173,13 @@ var (
 		"A group's lag has grown for at least three minutes, by a tenth or more, to 100 records or more. "+
 			"A consumer that falls behind and catches up does not count.",
 		"Read the consumers' logs, then start more consumers. Delete a group that nobody needs.")
+	CheckGroupNearRetention = groupChecks.add("group-near-retention", onlyWarning,
+		"Records that a group has not read have half the age of `retention.ms`, or an estimated half of `retention.bytes`.",
+		"Start more consumers, or raise that setting. Delete a group that nobody needs.")
+	CheckGroupLostRecords = groupChecks.add("group-lost-records", onlyWarning,
+		"Retention or DeleteRecords has [removed records that a group has not read](losses.md#groups-that-retention-overtakes). "+
+			"After its consumers have skipped them, the warning stays for a day, or until the group's coordinator changes.",
+		"Send the missing records again, and raise the topic's retention. Reset the offsets of a stopped group, or delete it.")
 	CheckOffsetBeyondEnd = groupChecks.add("offset-beyond-end", onlyWarning,
 		"The offset of a group or a queue is [beyond the end of a log](losses.md#offsets-beyond-the-end), so it can skip new records. "+
 			"Topics that a mirror copies do not count.",

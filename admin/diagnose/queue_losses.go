@@ -12,16 +12,6 @@ import (
 // log has the offsets from LogStartOffset to below EndOffset. p.Report comes from the leader, and divides the unfinished records
 // into Ready (for delivery), Unacknowledged (held by a worker) and Waiting (for example for a retry).
 
-// QueueRetention says how close the unfinished records of a queue's partition are to being deleted.
-type QueueRetention struct {
-	Time time.Duration // retention.ms; negative if time deletes nothing
-	// Old is the number of offsets from the queue's start on that are older than half of Time.
-	Old       int64
-	Bytes     int64 // retention.bytes; negative if size deletes nothing
-	LogBytes  int64 // the size of the partition; 0 if it is unknown
-	Compacted bool
-}
-
 // lossesCountFor is how long after a queue's last loss of records its losses are still reported.
 const lossesCountFor = 24 * time.Hour
 
@@ -76,35 +66,11 @@ func (p *QueuePartition) recentLosses(now time.Time) int64 {
 	return n
 }
 
-// unfinishedBytes estimates the size of the log from the queue's start on.
-func (p *QueuePartition) unfinishedBytes() int64 {
-	all := p.EndOffset - p.LogStartOffset
-	if p.LogStartOffset < 0 || all <= 0 {
-		return 0
-	}
-	fromStart := min(p.EndOffset-p.StartOffset, all)
-	return int64(float64(p.Retention.LogBytes) * float64(fromStart) / float64(all)) // assumes that all records have the same size
-}
-
-type lossKind int
-
-const (
-	recordsLost    lossKind = iota // records were deleted
-	nearTimeLimit                  // unfinished records are older than half of retention.ms
-	nearSizeLimit                  // unfinished records take more than half of retention.bytes
-	mayBeCompacted                 // compaction may remove unfinished records
-)
-
-type lossCause struct {
-	kind  lossKind
-	topic string
-}
-
 // lossProblems finds the records that a queue has lost or may lose soon, for each of its topics.
 func lossProblems(q *Queue, now time.Time) []Problem {
 	var found causes[lossCause] // groups the partitions, so that each cause becomes one problem
 	records := map[lossCause]int64{}
-	limits := map[string]*QueueRetention{} // by topic
+	limits := map[string]*RetentionRisk{} // by topic
 	for i := range q.Partitions {
 		p := &q.Partitions[i]
 		add := func(k lossKind, n int64) {
@@ -122,7 +88,7 @@ func lossProblems(q *Queue, now time.Time) []Problem {
 		limits[p.Topic] = retention
 		remaining := p.Remaining()
 		add(nearTimeLimit, min(retention.Old, remaining))
-		if retention.Bytes >= 0 && p.unfinishedBytes() > retention.Bytes/2 {
+		if retention.isNearSize(p.StartOffset, p.LogStartOffset, p.EndOffset) {
 			add(nearSizeLimit, remaining)
 		}
 		if retention.Compacted {
@@ -130,29 +96,24 @@ func lossProblems(q *Queue, now time.Time) []Problem {
 		}
 	}
 	return found.problems(func(c lossCause, _ int) Problem {
-		return c.problem(q.Name, records[c], limits[c.topic])
+		return c.queueProblem(q.Name, records[c], limits[c.topic])
 	})
 }
 
-// problem describes the loss of some records of a queue. limits may be nil for recordsLost.
-func (c lossCause) problem(queue string, records int64, limits *QueueRetention) Problem {
+// queueProblem describes the loss of some records of a queue. limits may be nil for recordsLost.
+func (c lossCause) queueProblem(queue string, records int64, limits *RetentionRisk) Problem {
 	n := number(int(records), "unfinished record", "unfinished records")
 	p := Problem{Level: Warning, Check: CheckQueueNearRetention}
-	raise := "Start more workers, or keep the records for longer with gracchus config alter topic " + c.topic + " --add-config "
 	switch c.kind {
 	case recordsLost:
 		p.Check = CheckQueueLostRecords
 		p.What = fmt.Sprintf("Queue %s has lost up to %s of topic %s to retention or DeleteRecords. "+
 			"The count includes transaction markers and aborted records.", queue, n, c.topic)
 		p.Do = "If jobs are missing, send them again, and start more workers or raise retention.ms and retention.bytes of the topic."
-	case nearTimeLimit:
-		p.What = fmt.Sprintf("Queue %s has %s in topic %s with more than half the age at which retention.ms=%d deletes records.",
-			queue, n, c.topic, limits.Time.Milliseconds())
-		p.Do = raise + "retention.ms=N."
-	case nearSizeLimit:
-		p.What = fmt.Sprintf("Queue %s has %s in topic %s with more than half the size at which retention.bytes=%d deletes records.",
-			queue, n, c.topic, limits.Bytes)
-		p.Do = raise + "retention.bytes=N."
+	case nearTimeLimit, nearSizeLimit:
+		what, raise := c.nearLimit(limits)
+		p.What = fmt.Sprintf("Queue %s has %s %s", queue, n, what)
+		p.Do = "Start more workers, or " + raise
 	default:
 		p.Check = CheckQueueCompactedTopic
 		p.What = fmt.Sprintf("Queue %s has %s in the compacted topic %s, where a later record with the same key removes an "+

@@ -66,7 +66,7 @@ type QueuePartition struct {
 	Report                      *sharestatus.Partition // nil if the leader has given none
 	OldestHolder                string                 // the worker that has held a record longest (Report.OldestLock); "" if unknown
 	LogStartOffset              int64                  // or Unknown
-	Retention                   *QueueRetention        // nil if it was not asked for, or is unknown
+	Retention                   *RetentionRisk         // nil if it was not asked for, or is unknown
 }
 
 // QueueTotal has the sums of a queue's partitions; sharestatus.Partition explains the counts.

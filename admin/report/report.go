@@ -36,6 +36,7 @@ const (
 	Topic    Kind = "topic"    // [History] of a topic; needs DESCRIBE on it
 	Group    Kind = "group"    // [History] of a consumer group; needs DESCRIBE on it
 	Queue    Kind = "queue"    // [History] of a share group; needs DESCRIBE_CONFIGS on it
+	Skips    Kind = "skips"    // [SkipList] of the named group, or of all, as far as the user may describe the groups and topics
 	Clients  Kind = "clients"  // a clientstatus.Report; needs DESCRIBE on the cluster
 )
 
@@ -64,7 +65,7 @@ func Parse(configName string) (q Query, ok bool) {
 	span, err := strconv.Atoi(parts[1])
 	q = Query{Kind: Kind(parts[0]), Span: span, Name: parts[2]}
 	switch q.Kind {
-	case Problems, Waits, Activity, Topic, Group, Queue, Clients:
+	case Problems, Waits, Activity, Topic, Group, Queue, Skips, Clients:
 		return q, err == nil && span >= 0 && span < Spans
 	}
 	return Query{}, false
@@ -92,6 +93,12 @@ type Findings struct {
 	Unwatched bool `json:"unwatched,omitempty"`
 	// HiddenGroups says that Growing can be incomplete: the user has the right to describe some group, but not all of that group's topics.
 	HiddenGroups bool `json:"hiddenGroups,omitempty"`
+}
+
+// SkipList has the deleted records that the consumers of a broker's groups have skipped recently.
+type SkipList struct {
+	Skips   []diagnose.Skip `json:"skips,omitempty"`
+	Omitted int             `json:"omitted,omitempty"` // the skips beyond the limit of a report
 }
 
 // History has the values for plots.

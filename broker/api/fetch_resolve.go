@@ -29,7 +29,7 @@ func (h *fetchRecords) newRequest(r *server.Request, parsed *fetchRequest, buffe
 		HardLimits:   parsed.version < 3,
 		Reader: fetch.Reader{
 			ReplicaID: parsed.replicaID, BrokerEpoch: parsed.replicaEpoch, ReadCommitted: parsed.readCommitted,
-			FollowerAllowed: parsed.version >= 11, WithoutGaps: parsed.stumblesOverGaps(),
+			FollowerAllowed: parsed.version >= 11, WithoutGaps: parsed.stumblesOverGaps(), ClientID: r.Header.ClientID,
 		},
 		Subject: r.Subject(),
 	}

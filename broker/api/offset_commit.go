@@ -31,6 +31,7 @@ func (h *groupHandlers) offsetCommit(
 	nameCommittedTopics(s, req)
 	allowed := authorizeOffsets(r, acl.Read, req.Topics, func(t *kmsg.OffsetCommitRequestTopic) string { return t.Topic })
 	c := h.offsetsToCommit(s, req, allowed)
+	c.ClientID = r.Header.ClientID
 	if len(c.Offsets) > 0 {
 		if r.Header.Version == 0 {
 			h.commitToZooKeeper(ctx, c)

@@ -5,7 +5,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
@@ -49,24 +48,35 @@ func tierReport(res *describedResource) any {
 	return res.tiering.Status(res.ResourceName)
 }
 
-// gapsReport lists the gaps of a topic's partitions. It leaves out a partition whose gaps are unknown.
-func gapsReport(res *describedResource) any {
+// gapsReport lists the gaps of a topic's partitions.
+func gapsReport(res *describedResource) any { return partitionsReport(res, res.replicas.Gaps) }
+
+// logStartReport describes the deleted records of a topic's partitions.
+func logStartReport(res *describedResource) any { return partitionsReport(res, res.replicas.LogStart) }
+
+// recordsEndReport says where the records of a topic's partitions end.
+func recordsEndReport(res *describedResource) any {
+	return partitionsReport(res, res.replicas.RecordsEnd)
+}
+
+// partitionsReport has a value for each partition of a topic. It leaves out a partition whose value is unknown.
+func partitionsReport[T any](res *describedResource, valueOf func(protocol.TopicPartition) (T, error)) any {
 	t, exists := res.view.Snapshot().Topic(res.ResourceName)
 	if !exists || res.replicas == nil {
 		return nil
 	}
-	all := map[int32]record.Gaps{}
+	all := map[int32]T{}
 	for i := range t.Partitions {
 		tp := protocol.TopicPartition{Topic: t.Name, Partition: t.Partitions[i].ID}
-		if gaps, err := res.replicas.Gaps(tp); err == nil {
-			all[tp.Partition] = gaps
+		if value, err := valueOf(tp); err == nil {
+			all[tp.Partition] = value
 		}
 	}
 	return all
 }
 
-// gapsReportRights gives gapsReport to other brokers, and to whoever may list the topic's offsets, if they ask for nothing else.
-func gapsReportRights(res *describedResource) (reportAccess, error) {
+// offsetsReportRights gives a report to other brokers, and to whoever may list the topic's offsets, if they ask for nothing else.
+func offsetsReportRights(res *describedResource) (reportAccess, error) {
 	if len(res.ConfigNames) != 1 {
 		return useUsualCheck, nil
 	}

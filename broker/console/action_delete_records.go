@@ -111,7 +111,7 @@ func planTrim(r *request, trim *admin.Trim) (*plan, error) {
 	p.do = func(r *request) error {
 		// If the preview has shown no warning, make sure that there is still none.
 		if len(p.Warnings) == 0 && len(admin.TrimWarnings(r.Context(), r.client, trim.Topic, partitions)) > 0 {
-			return errTopicGained("a queue that needs these records")
+			return errTopicGained("a queue or a group that needs these records")
 		}
 		return executeTrim(r, trim, partitions)
 	}

@@ -136,7 +136,7 @@ func (e settingEdit) preview(r *request) (*plan, error) {
 		p.Sheet.add(further.Name, withHint(further.Name, e.present.Text(further.Name)), withHint(further.Name, further.Value))
 		p.details = append(p.details, further.Name, further.Value)
 	}
-	p.Warnings = append(p.Warnings, asWarnings(slices.Concat(effects.Warnings, effects.queueWarnings))...)
+	p.Warnings = append(p.Warnings, asWarnings(slices.Concat(effects.Warnings, effects.readerWarnings))...)
 	if effects.deletedRecords != unknown { // they are counted only for a shorter retention
 		p.Text += " The topic now has " + counted(effects.deletedRecords, "record") + " beyond the new retention."
 	}

@@ -4,11 +4,13 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
 // groupPage is what group_page.templ shows.
@@ -54,7 +56,7 @@ func showGroup(r *request) error {
 			text:   "The group " + quote(name) + " does not exist, or this user may not see it.",
 		}
 	}
-	notes := lagNotes(lag, endsErr)
+	notes := append(lossNotes(r, group, lag), lagNotes(lag, endsErr)...)
 	if group.Streams != nil { // a Kafka Streams application has a page of its own too
 		return showStreamsGroup(r, streamsGroup{Group: group, lag: lag, query: r.URL.Query()}, notes)
 	}
@@ -67,6 +69,16 @@ func showGroup(r *request) error {
 		Plots:      r.groupPlots(name, group.Coordinator),
 	}
 	return r.show(page{title: name, tabs: groupTabs(r.URL, group), scripts: []string{"plot.js"}, content: p.html()})
+}
+
+// lossNotes says which records a group has lost to retention or DeleteRecords.
+func lossNotes(r *request, group admin.Group, lag admin.GroupLag) (notes []string) {
+	losses, gaps := admin.GroupLosses(r.Context(), r.client, group, lag)
+	shown, omitted := diagnose.Shorten(losses)
+	for _, p := range shown {
+		notes = append(notes, p.What+" "+p.Do)
+	}
+	return slices.Concat(notes, omitted, uncheckedNotes(gaps))
 }
 
 // lagNotes says what a lag leaves out. endsErr says why the end offsets of some partitions are unknown.

@@ -47,6 +47,10 @@ func TestLagOfPartitionsWithoutACommit(t *testing.T) {
 	c.wants("/group?id=partial", "Lag ≥ 0", "The lag leaves out 777 records in 1 partition of topic orders, where the group has committed no offset.")
 	c.wants("/groups", "partial No members classic – 0 ≥ 0", "whole No members classic – 0 0")
 	c.wants("/topic?name=orders", "partial No members 0 ≥ 0", "whole No members 0 0")
+	if err := c.admin.CommitAllOffsets(ctx, "overtaken", offsets(5, 3)); err != nil {
+		t.Fatal(err)
+	}
+	c.wants("/group?id=overtaken", "Group overtaken has lost up to 20 unread records of topic orders")
 	if page := text(c.get("/group?id=whole", http.StatusOK)); !strings.Contains(page, "Lag 0") || strings.Contains(page, "leaves out") {
 		t.Errorf("the partitions without a commit are empty, but the page says: %s", page)
 	}

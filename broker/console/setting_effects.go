@@ -17,7 +17,7 @@ import (
 type settingEffects struct {
 	admin.Review                // the warnings, and in Losses the settings whose change can delete records
 	deletedRecords int64        // the number of records that a shorter retention deletes; negative if it is not known
-	queueWarnings  []string     // about the queues that need these records
+	readerWarnings []string     // about the queues and groups that need these records
 	queuePlan      *queues.Plan // the steps of the change; nil unless the setting is one of a group or a queue
 }
 
@@ -58,7 +58,7 @@ func (e settingEdit) findEffects(r *request) (settingEffects, error) {
 		return effects, nil // the warnings hold without the number
 	}
 	effects.deletedRecords = trimmedRecords(trimmedPartitions)
-	effects.queueWarnings = admin.TrimWarnings(r.Context(), r.client, e.resource.Name, trimmedPartitions)
+	effects.readerWarnings = admin.TrimWarnings(r.Context(), r.client, e.resource.Name, trimmedPartitions)
 	return effects, nil
 }
 
@@ -75,8 +75,8 @@ func (s settingEffects) checkWithin(previewed settingEffects) error {
 		return errUncounted
 	case promisedNoDeletion && s.deletedRecords > 0:
 		return errTopicGained("records beyond the new retention")
-	case len(previewed.queueWarnings) == 0 && len(s.queueWarnings) > 0:
-		return errTopicGained("a queue that needs these records")
+	case len(previewed.readerWarnings) == 0 && len(s.readerWarnings) > 0:
+		return errTopicGained("a queue or a group that needs these records")
 	}
 	return nil
 }

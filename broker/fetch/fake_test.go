@@ -104,6 +104,7 @@ func (p *fakePartition) Read(r replica.ReadRequest) (replica.ReadResult, error) 
 }
 
 func (p *fakePartition) Continues(commitlog.Range, int64) bool { return false }
+func (p *fakePartition) NoteMiss(int64, string)                {}
 func (p *fakePartition) CountSent(int, int32)                  {}
 
 func (p *fakePartition) Watch(w replica.Watcher, token uint32, awaited replica.Changes) {

@@ -75,6 +75,7 @@ type Reader struct {
 	// Rack and Listener are those of a consumer that should read from a replica in its rack. Rack
 	// is "" for others.
 	Rack, Listener string
+	ClientID       string // for replica.Partition.NoteMiss
 }
 
 // IsFollower reports whether a follower fetches.

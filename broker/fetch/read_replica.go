@@ -98,6 +98,8 @@ func (c *collector) readReplica(e *entry) (replica.ReadResult, error) {
 	if err == nil {
 		// Only the first successful read after a request reports a follower's position to the leader (Follower.New above).
 		e.isNewlyRequested = false
+	} else if reader.ReplicaID == replica.Consumer && errors.Is(err, kerr.OffsetOutOfRange) {
+		e.partition.NoteMiss(e.data.Offset, reader.ClientID)
 	}
 	return res, err
 }

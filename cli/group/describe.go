@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/output"
@@ -104,7 +105,19 @@ func describeGroup(ctx context.Context, cl connect.Cluster, name string) (Descri
 	if omitted := lag.UncommittedText(); omitted != "" { // the lag leaves out partitions without a committed offset
 		g.warnings = append(g.warnings, fmt.Sprintf("group %s: %s", name, omitted))
 	}
+	losses, gaps := admin.GroupLosses(ctx, cl.Client.Client, found, lag)
+	for _, p := range losses {
+		g.warnings = append(g.warnings, p.What+" "+p.Do)
+	}
+	g.warnOfGaps(gaps)
 	return g, explain.For(lag.Err, "", "group %s", name) // nil if lag.Err is nil
+}
+
+// warnOfGaps adds a warning for each fact that could not be read.
+func (g *Described) warnOfGaps(gaps []diagnose.Gap) {
+	for _, gap := range gaps {
+		g.warnings = append(g.warnings, fmt.Sprintf("%v, so this lacks %s", explain.For(gap.Err, "", "group %s", g.Name), gap.What))
+	}
 }
 
 // newDescribedGroup returns a group with its members, and without partitions.

@@ -109,9 +109,7 @@ func (g *Described) addQueue(ctx context.Context, cl connect.Cluster, found admi
 	for _, err := range unconfirmedRestoreErrors(ctx, cl, q.Topics()) {
 		g.warnings = append(g.warnings, err.Error())
 	}
-	for _, gap := range q.Gaps { // the facts that could not be read
-		g.warnings = append(g.warnings, fmt.Sprintf("%v, so this lacks %s", explain.For(gap.Err, "", "group %s", q.Name), gap.What))
-	}
+	g.warnOfGaps(q.Gaps)
 	return nil
 }
 

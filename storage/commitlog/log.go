@@ -111,7 +111,6 @@ func newLog(o Options) *Log {
 	l.Tier = Tier{core: c, metadata: metadata, producers: producers, appender: &l.appender}
 	l.Retention = Retention{
 		core:     c,
-		metadata: metadata,
 		appender: &l.appender,
 		tier:     &l.Tier,
 		deleted:  deletedFiles{core: c, snapshots: &producers.snapshots},

@@ -22,7 +22,7 @@ func (l *Log) Gaps(from int64) (gaps record.Gaps, err error) {
 	}
 	for _, offset := range candidates {
 		for offset = gaps.Skip(offset); offset < end; offset = gaps.Skip(offset) { // a large gap has several batches
-			header, err := l.batchHeaderOf(offset, end)
+			header, err := l.Reader.batchHeaderOf(offset, end)
 			if err != nil {
 				return nil, err
 			}
@@ -37,8 +37,8 @@ func (l *Log) Gaps(from int64) (gaps record.Gaps, err error) {
 }
 
 // batchHeaderOf returns the header of the batch that has an offset. It is nil if the local log has no such batch of format 2.
-func (l *Log) batchHeaderOf(offset, end int64) (record.Batch, error) {
-	header, err := l.Reader.HeaderAt(offset, end)
+func (rd *Reader) batchHeaderOf(offset, end int64) (record.Batch, error) {
+	header, err := rd.HeaderAt(offset, end)
 	if errors.Is(err, ErrRemote) || errors.Is(err, kerr.OffsetOutOfRange) {
 		return nil, nil
 	}

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,13 +19,13 @@ import (
 // then stays, and only the local start offset moves.
 type Retention struct {
 	*core    // shared by all parts of the log; has mu, syncMu, cfg, status, dir, offsets and segments
-	metadata *Metadata
 	appender *appender
 	tier     *Tier
 
 	deleted deletedFiles
 	// startByEpochs is where the leader epochs began when the log was loaded. That was the start offset when their file was written.
 	startByEpochs int64
+	noted         atomic.Pointer[recordsBelow] // see NoteRecordsEnd; nil before its first call
 }
 
 // AdvanceStartOffset moves the log start offset. This happens for DeleteRecords (KIP-107), and when a follower
@@ -68,7 +69,7 @@ func (r *Retention) advanceStart(offset int64) {
 	}
 	r.offsets.raiseStart(offset)
 	r.tier.producers.truncateStart(offset)
-	r.metadata.truncateStart(offset)
+	r.tier.metadata.truncateStart(offset)
 }
 
 // DeleteExpired removes the oldest segments, and returns how many. It removes segments that are
@@ -86,6 +87,7 @@ func (r *Retention) advanceStart(offset int64) {
 func (r *Retention) DeleteExpired(now time.Time) (int, error) {
 	r.tier.completeSnapshots() // a tiered log needs all producer snapshots, and tiering may have been switched on since the last call
 	proven, proofErr := r.proveAges(now)
+	r.noteExpiry(proven)
 	r.syncMu.Lock()
 	defer r.syncMu.Unlock()
 	r.mu.Lock()
@@ -104,7 +106,7 @@ func (r *Retention) DeleteExpired(now time.Time) (int, error) {
 		return n, nil
 	}
 	// A full disk does not fail the log. The next call tries the write again.
-	if err := r.metadata.write(); err != nil && !vfs.IsNoSpace(err) {
+	if err := r.tier.metadata.write(); err != nil && !vfs.IsNoSpace(err) {
 		return n, r.status.fail("writing the leader epochs", err)
 	}
 	return n, nil

@@ -60,6 +60,7 @@ type Parts struct {
 	Replicas     *replica.Replicas
 	Coordinators *coordinators.Set
 	Shares       *share.Manager
+	GroupLosses  *lag.GroupLosses
 	QueueLosses  *lag.QueueLosses
 	Controller   *controller.Controller
 	Failover     *failover.Agent

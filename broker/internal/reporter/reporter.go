@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/console/history"
 	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/lag"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
@@ -19,10 +20,12 @@ import (
 // Reporter writes reports from what the broker has in memory. It never waits for ZooKeeper or another broker.
 // It is safe for concurrent use.
 type Reporter struct {
-	Local   func() diagnose.Local // returns the facts about this broker, such as the state of its disks
-	Waits   func() Waits          // returns the partitions whose election waits for replicas
-	Groups  *group.Coordinator
-	History atomic.Pointer[history.History] // the past rates and lags for plots; nil if the broker keeps none
+	Local  func() diagnose.Local // returns the facts about this broker, such as the state of its disks
+	Waits  func() Waits          // returns the partitions whose election waits for replicas
+	Groups *group.Coordinator
+	// GroupLosses returns the records that consumer groups have lost to retention.
+	GroupLosses func() []lag.GroupLoss
+	History     atomic.Pointer[history.History] // the past rates and lags for plots; nil if the broker keeps none
 }
 
 // describeCheck reports whether the user who asks has the right Describe on a resource.
@@ -36,6 +39,9 @@ func (r *Reporter) Report(q report.Query, mayDescribe describeCheck) any {
 	}
 	if q.Kind == report.Waits {
 		return slices.DeleteFunc(r.Waits(), func(w replicastatus.Wait) bool { return !mayDescribe(acl.Topic, w.Topic) })
+	}
+	if q.Kind == report.Skips {
+		return r.skips(q.Name, mayDescribe)
 	}
 	// All other kinds ask for a history over a span of time.
 	past := r.History.Load()
@@ -51,6 +57,25 @@ func (r *Reporter) Report(q report.Query, mayDescribe describeCheck) any {
 		return report.History{Series: samples.Series(time.Now())}
 	}
 	return r.groupHistory(past, q, mayDescribe)
+}
+
+// maxSkips limits the size of a report.
+const maxSkips = 1000
+
+// skips returns the skipped records of a group, or of all groups if the name is "".
+func (r *Reporter) skips(name string, mayDescribe describeCheck) (list report.SkipList) {
+	for _, loss := range r.GroupLosses() {
+		isAsked := name == "" || name == loss.Group
+		if loss.Skipped == 0 || !isAsked || !mayDescribe(acl.Group, loss.Group) || !mayDescribe(acl.Topic, loss.Topic) {
+			continue
+		}
+		if len(list.Skips) == maxSkips {
+			list.Omitted++
+			continue
+		}
+		list.Skips = append(list.Skips, diagnose.Skip{Group: loss.Group, Topic: loss.Topic, Records: loss.Skipped})
+	}
+	return list
 }
 
 // groupHistory returns the history of a group or a queue, if the user may also describe the topics that it reads.
