@@ -122,9 +122,8 @@ func (b *Bound) show(value string) string {
 
 // allows reports whether a value is within the bound.
 func (b *Bound) allows(value string) bool {
-	n := b.number(value)
-	reachesMin := b.Min == "" || n >= b.number(b.Min)
-	keepsMax := b.Max == "" || n <= b.number(b.Max)
+	reachesMin := b.Min == "" || b.number(value) >= b.number(b.Min)
+	keepsMax := b.Max == "" || b.number(value) <= b.number(b.Max)
 	if !reachesMin || !keepsMax {
 		return false
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"regexp/syntax"
+	"strings"
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/namepattern"
@@ -14,10 +15,39 @@ import (
 type Pattern struct {
 	Text string
 	expr *regexp.Regexp // nil if Text is empty or has a mistake
+
+	// Each new topic meets every rule, and package regexp takes half a microsecond for a name. Most patterns begin or end with
+	// plain text, such as orders-.*, and that decides much sooner.
+	prefix, suffix string
+	anyBetween     bool // only .* stands between prefix and suffix
 }
 
 // Matches reports whether a name matches. No name matches an empty pattern.
-func (p Pattern) Matches(name string) bool { return p.expr != nil && p.expr.MatchString(name) }
+func (p Pattern) Matches(name string) bool {
+	rest, hasPrefix := strings.CutPrefix(name, p.prefix)
+	if p.expr == nil || !hasPrefix || !strings.HasSuffix(rest, p.suffix) {
+		return false
+	}
+	return p.anyBetween || p.expr.MatchString(name)
+}
+
+// findEnds sets prefix, suffix and anyBetween.
+func (p *Pattern) findEnds(tree *syntax.Regexp) {
+	parts := []*syntax.Regexp{tree}
+	if tree.Op == syntax.OpConcat {
+		parts = tree.Sub
+	}
+	isPlain := func(part *syntax.Regexp) bool { return part.Op == syntax.OpLiteral && part.Flags&syntax.FoldCase == 0 }
+	if isPlain(parts[0]) {
+		p.prefix = string(parts[0].Rune)
+		parts = parts[1:]
+	}
+	if last := len(parts) - 1; last >= 0 && isPlain(parts[last]) {
+		p.suffix = string(parts[last].Rune)
+		parts = parts[:last]
+	}
+	p.anyBetween = len(parts) == 1 && parts[0].Op == syntax.OpStar && parts[0].Sub[0].Op == syntax.OpAnyCharNotNL
+}
 
 func parsePattern(text string) (Pattern, error) {
 	p := Pattern{Text: text}
@@ -33,6 +63,7 @@ func parsePattern(text string) (Pattern, error) {
 		return p, fmt.Errorf("%.100q is read as a regular expression, so %w", text, err)
 	}
 	p.expr = expr
+	p.findEnds(tree)
 	return p, nil
 }
 
