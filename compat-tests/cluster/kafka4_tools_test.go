@@ -3,14 +3,16 @@ package cluster
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// toolClasses are the classes that the scripts of Kafka 4 run.
+// toolClasses are the classes that Kafka's scripts run. Commas separate the names in different releases.
 var toolClasses = map[string]string{
 	"kafka-configs":                "org.apache.kafka.tools.ConfigCommand,kafka.admin.ConfigCommand",
 	"kafka-groups":                 "org.apache.kafka.tools.GroupsCommand",
@@ -19,19 +21,28 @@ var toolClasses = map[string]string{
 	"kafka-streams-groups":         "org.apache.kafka.tools.streams.StreamsGroupCommand",
 	"kafka-console-consumer":       "org.apache.kafka.tools.consumer.ConsoleConsumer",
 	"kafka-console-share-consumer": "org.apache.kafka.tools.consumer.ConsoleShareConsumer",
+	"kafka-topics":                 "org.apache.kafka.tools.TopicCommand",
+	"kafka-acls":                   "kafka.admin.AclCommand",
+	"kafka-delete-records":         "org.apache.kafka.tools.DeleteRecordsCommand",
+	"kafka-reassign-partitions":    "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
 }
 
 // toolShell runs Kafka's tools in one JVM.
 type toolShell struct {
 	*memberWorld
-	process  *harness.Process
-	commands *os.File
-	ran      int
+	connection []string // the options with which each tool connects
+	process    *harness.Process
+	commands   *os.File
+	ran        int
 }
 
 func (w *memberWorld) startTools() *toolShell {
-	s := &toolShell{memberWorld: w}
-	s.process, s.commands = startWithInput(w.t, "the tools", java(w.t, harness.ToolJars(), "KafkaTools"))
+	return w.startToolShell(java(w.t, harness.ToolJars(), "KafkaTools"), "--bootstrap-server", w.addrs[0])
+}
+
+func (w *memberWorld) startToolShell(jvm *exec.Cmd, connection ...string) *toolShell {
+	s := &toolShell{memberWorld: w, connection: connection}
+	s.process, s.commands = startWithInput(w.t, "the tools", jvm)
 	return s
 }
 
@@ -39,8 +50,14 @@ func (w *memberWorld) startTools() *toolShell {
 // spaces between their words.
 func (s *toolShell) expect(command string, patterns ...string) {
 	s.t.Helper()
+	s.expectExit("0", command, patterns...)
+}
+
+// expectExit is expect for a command with any exit code.
+func (s *toolShell) expectExit(code, command string, patterns ...string) {
+	s.t.Helper()
 	words := strings.Fields(command)
-	line := append([]string{toolClasses[words[0]], "--bootstrap-server", s.addrs[0]}, words[1:]...)
+	line := slices.Concat([]string{toolClasses[words[0]]}, s.connection, words[1:])
 	if _, err := fmt.Fprintln(s.commands, strings.Join(line, "\t")); err != nil {
 		s.t.Fatal(err)
 	}
@@ -51,7 +68,7 @@ func (s *toolShell) expect(command string, patterns ...string) {
 		return len(outputs) > s.ran
 	})
 	output := regexp.MustCompile(`(?m)^ | $`).ReplaceAllString(regexp.MustCompile(`[ \t]+`).ReplaceAllString(outputs[s.ran-1], " "), "")
-	if !strings.HasPrefix(outputs[s.ran], "0") {
+	if !strings.HasPrefix(outputs[s.ran], code) {
 		s.t.Errorf("%s has the exit code %.1s:\n%s", command, outputs[s.ran], output)
 	}
 	for _, pattern := range patterns {

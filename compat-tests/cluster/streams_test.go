@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"reflect"
@@ -8,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
@@ -21,13 +23,16 @@ const streamsSession = 6 * time.Second
 // TestStreamsApplication takes a Kafka Streams application with three instances through its life. It begins in a classic group,
 // changes to a streams group, meets faults, shuts itself down, gets another topology, and changes its protocol twice more.
 // After each step, each input record is counted exactly once, so no step may lose an offset. Kafka's tools also work on the group.
+// The application runs under rules for topics that its internal topics would break.
 //
 // CLUSTER_FAULTS is the number of faults (default 3). CLUSTER_SEED repeats their choice. COMPAT_JAVA is the release of Kafka Streams
 // (default 4.3). COMPAT_TARGETS=kafka runs the steps without faults and with one topology on Kafka 4.3.1, to check the test itself.
 func TestStreamsApplication(t *testing.T) {
 	t.Parallel()
 	w := startStreamsWorld(t)
+	w.setRules(kadm.SetConfig)
 	w.runAs("classic", w.instances[:2])
+	w.awaitTrim()
 	w.closeAll(w.instances[:2])
 	w.runAs("streams", w.instances)
 	w.checkInternalTopics()
@@ -45,6 +50,7 @@ func TestStreamsApplication(t *testing.T) {
 		w.runAs(protocol, w.instances[:1])
 		w.closeAll(w.instances[:1])
 	}
+	w.setRules(kadm.DeleteConfig)
 	w.deleteWithTools(tools)
 }
 
@@ -82,6 +88,30 @@ func startStreamsWorld(t *testing.T) *streamsWorld {
 	w.instances = streamsapp.Launch(t, release, 3)
 	w.audit = w.app.Audit(t)
 	return w
+}
+
+// setRules sets or deletes rules that cover all topics. Kafka stores and ignores them.
+func (w *streamsWorld) setRules(op kadm.IncrementalOp) {
+	w.t.Helper()
+	const rule = "gracchus.topic.rule.all."
+	var changes []kadm.AlterConfig
+	for name, value := range topicSettings("gracchus.topic.name.pattern=[a-z]+", rule+"topics=.*", rule+"protect=true", rule+"replicas.min=3",
+		rule+"partitions.min=6", rule+"config.cleanup.policy.values=delete", rule+"config.retention.ms.max=604800000") {
+		changes = append(changes, kadm.AlterConfig{Op: op, Name: name, Value: value})
+	}
+	altered, err := w.admin.AlterBrokerConfigs(within(w.t, time.Minute), changes)
+	require(w.t, "send the rules", err)
+	require(w.t, "change the rules", altered[0].Err)
+}
+
+// awaitTrim waits until the application has deleted records that it has read from its repartition topic.
+func (w *streamsWorld) awaitTrim() {
+	w.t.Helper()
+	w.await("the repartition topic is trimmed", func() bool {
+		w.app.Produce(w.t) // Streams trims after a commit
+		starts, err := w.admin.ListStartOffsets(w.soon(), w.app.Repartition())
+		return cmp.Or(err, starts.Error()) == nil && starts[w.app.Repartition()][0].Offset > 0
+	})
 }
 
 func (w *streamsWorld) log(format string, args ...any) {

@@ -1,0 +1,149 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+)
+
+// beforeGuards is a release without rules for topics, and without authors in its log.
+const beforeGuards = "b160dbec"
+
+// TestGuards upgrades three brokers with TLS, SASL and ACLs from a release without rules for topics. A super user then tries to lose
+// records with the scripts of Kafka 3.9.2, also while the controller is killed.
+func TestGuards(t *testing.T) {
+	t.Parallel()
+	earlier := harness.Earlier(t, beforeGuards)
+	g := &guarded{site: startSecuredSite(t, harness.ClusterOptions{Brokers: 3, Binaries: map[int]string{1: earlier, 2: earlier, 3: earlier}}, "PLAIN")}
+	g.startTools()
+	g.tools.expect("kafka-topics --create --topic orders --config retention.ms=86400000")
+	produce(t, g.client, "orders", 1, 10)
+
+	// The earlier release stores the rule, and obeys none.
+	g.tools.expect(forAllBrokers + "--add-config-file " + g.file(guardRule+"topics=(orders|pay)[a-z]*", guardRule+"protect=true", guardRule+"replicas.min=3"))
+	g.upgrade(1)
+	g.expectDoctor(`brokers 2(,| and) 3 .*rules`)
+	g.upgrade(2)
+	g.upgrade(3)
+	g.tools.expect("kafka-configs --describe --entity-type brokers --entity-default", `rule.money.topics=\(orders\|pay\)\[a-z\]\* sensitive=false`)
+	g.tryToLoseRecords()
+
+	controller := g.awaitController()
+	controller.Kill()
+	g.requestDeletionLikeAnOldTool("orders")
+	g.tools.expectExit("1", "kafka-topics --delete --topic orders", "The rule 'money' protects the topic 'orders'")
+	g.awaitLog(`refused a request in ZooKeeper to delete a topic.* topic=orders`)
+	controller.Start()
+	g.awaitInSync()
+	g.tryToLoseRecords()
+
+	g.tools.expect(forAllBrokers + "--delete-config " + guardRule + "topics," + guardRule + "protect," + guardRule + "replicas.min")
+	g.tools.expect("kafka-configs --alter --topic orders --add-config retention.ms=3600000")
+	g.tools.expect("kafka-topics --delete --topic orders")
+}
+
+const (
+	guardRule     = "gracchus.topic.rule.money."
+	forAllBrokers = "kafka-configs --alter --entity-type brokers --entity-default "
+)
+
+// guarded is the cluster of TestGuards.
+type guarded struct {
+	*site
+	tools *toolShell
+}
+
+// startTools makes the site's user a super user from the next start of each broker, and lets Kafka's tools log in as that user.
+func (g *guarded) startTools() {
+	for _, m := range g.cluster.Members {
+		m.Set("super.users=User:ANONYMOUS;User:mirror")
+	}
+	g.allow(kadm.NewACLs().Topics("*").Clusters().Operations(kadm.OpAll))
+	jvm := harness.CompileJava(g.t, "kafka", "../clients/KafkaTools.java").Command("KafkaTools")
+	world := newMemberWorld(g.t, g.cluster, g.cluster.Addrs())
+	g.tools = world.startToolShell(jvm, "--bootstrap-server", strings.Join(g.linkAddrs(), ","), "--command-config", g.file(g.login...))
+}
+
+// file returns a new file with these lines.
+func (g *guarded) file(lines ...string) string {
+	path := filepath.Join(g.t.TempDir(), "file")
+	require(g.t, path, os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
+	return path
+}
+
+func (g *guarded) upgrade(id int) {
+	m := g.cluster.Member(id)
+	m.Terminate(time.Minute)
+	m.UseBinary("")
+	m.Start()
+	g.awaitInSync()
+}
+
+func (g *guarded) awaitController() *harness.Member {
+	var id int
+	upTo(time.Minute).Until(g.t, "a broker names the controller", func() bool {
+		id = controllerOf(g.t, g.client)
+		return id > 0
+	})
+	return g.cluster.Member(id)
+}
+
+// tryToLoseRecords takes each way that Kafka's scripts offer. The records must still be there.
+func (g *guarded) tryToLoseRecords() {
+	const protects = "The rule 'money' protects the topic 'orders'"
+	s := g.tools
+	s.expectExit("1", "kafka-topics --delete --topic orders", protects)
+	s.expectExit("1", "kafka-configs --alter --topic orders --add-config retention.ms=1", protects+": a change of retention.ms from 86400000 to 1 ")
+	s.expectExit("1", forAllBrokers+"--add-config log.retention.bytes=1", protects)
+	s.expectExit("1", "kafka-configs --alter --broker 2 --add-config log.cleanup.policy=compact", protects)
+	s.expect("kafka-delete-records --offset-json-file "+g.file(`{"version":1,"partitions":[{"topic":"orders","partition":0,"offset":5}]}`),
+		"orders-0 error: .*PolicyViolationException")
+	s.expectExit("1", "kafka-reassign-partitions --execute --reassignment-json-file "+
+		g.file(`{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[1]}]}`), "replicas must be at least 3, and not 1")
+	s.expectExit("1", "kafka-topics --create --topic payments --replication-factor 2", "would break the rule 'money'")
+
+	starts, err := g.admin.ListStartOffsets(g.ctx(), "orders")
+	require(g.t, "list the start offsets", cmp.Or(err, starts.Error()))
+	if start, end := starts["orders"][0].Offset, ends(g.t, g.client, "orders")[0]; start != 0 || end != 10 {
+		g.t.Errorf("the topic has the offsets %d to %d, want 0 to 10", start, end)
+	}
+}
+
+func (g *guarded) requestDeletionLikeAnOldTool(topic string) {
+	conn, registration := dialRegistration(g.t, g.cluster.Member(1))
+	defer conn.Close()
+	root, _, _ := strings.Cut(registration, "/brokers/")
+	_, err := conn.Create(root+"/admin/delete_topics/"+topic, nil, 0, zk.WorldACL(zk.PermAll))
+	require(g.t, "request the deletion", err)
+}
+
+// awaitLog waits until a line in the log of any broker matches.
+func (g *guarded) awaitLog(pattern string) {
+	g.t.Helper()
+	upTo(time.Minute).Until(g.t, fmt.Sprintf("a log has %q", pattern), func() bool {
+		var logs string
+		for _, m := range g.cluster.Members {
+			logs += m.Output()
+		}
+		return regexp.MustCompile(pattern).MatchString(logs)
+	})
+}
+
+func (g *guarded) expectDoctor(pattern string) {
+	g.t.Helper()
+	said, _ := exec.Command(harness.Binary(g.t), "doctor", "--bootstrap-server", strings.Join(g.cluster.Addrs(), ",")).CombinedOutput()
+	if !regexp.MustCompile(pattern).Match(said) {
+		g.t.Errorf("doctor does not say %q:\n%s", pattern, said)
+	}
+}
