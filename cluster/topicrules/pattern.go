@@ -67,11 +67,16 @@ func parsePattern(text string) (Pattern, error) {
 	return p, nil
 }
 
-// checkMeaning refuses a wildcard such as orders-*, and a list such as "a,b". Both are valid expressions, but they do not match
-// the topics that their author means. These would stay unprotected, and nobody would notice.
+// checkMeaning refuses a wildcard such as orders-*, a list such as "a,b", and a-z+, which kafka-configs makes of [a-z]+. These are valid
+// expressions, but they do not match the topics that their author means. Those would stay unprotected, and nobody would notice.
 func checkMeaning(tree *syntax.Regexp) error {
-	if tree.Op == syntax.OpStar && tree.Sub[0].Op == syntax.OpLiteral && len(tree.Sub[0].Rune) == 1 {
+	hasOneCharacter := len(tree.Sub) == 1 && tree.Sub[0].Op == syntax.OpLiteral && len(tree.Sub[0].Rune) == 1
+	if hasOneCharacter && tree.Op == syntax.OpStar {
 		return fmt.Errorf("* repeats only the %q before it; write .* for any characters", tree.Sub[0].Rune[0])
+	}
+	if hasOneCharacter && tree.Op == syntax.OpPlus {
+		return fmt.Errorf("+ repeats only the %q before it; if kafka-configs has removed square brackets, use its --add-config-file; "+
+			"otherwise write {1,}", tree.Sub[0].Rune[0])
 	}
 	if tree.Op == syntax.OpLiteral {
 		for _, c := range tree.Rune {

@@ -55,6 +55,7 @@ func TestMistakesAreRefused(t *testing.T) {
 		"r.topics=*":                                      "no usable regular expression",
 		"r.topics=(?!tmp).*":                              "no usable regular expression",
 		"r.topics=orders-*":                               "* repeats only the '-'",
+		"r.topics=a-z+":                                   "square brackets",
 		"r.except=a,b":                                    "r.except: \"a,b\" is read as a regular expression, so it asks for a ','",
 		"r.protect=yes":                                   "true or false",
 		"r.protected=true":                                "a rule has no such setting",
