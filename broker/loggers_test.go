@@ -122,7 +122,10 @@ func TestLoggers(t *testing.T) {
 		log.take() // the changes of the levels were logged at INFO
 		simulator.CreateTopic(t, c, "t", 1, nil)
 		synctest.Wait() // a request is logged after its response
-		if text := log.take(); !strings.Contains(text, "msg=request api=CreateTopics") || strings.Contains(text, "level=INFO") {
+		// The only line at INFO is that of the audit log, which no client can silence.
+		text := log.take()
+		hasOnlyTheChange := strings.Count(text, "level=INFO") == 1 && strings.Contains(text, "level=INFO msg=change ")
+		if !strings.Contains(text, "msg=request api=CreateTopics") || !hasOnlyTheChange {
 			t.Errorf("the log is %s", text)
 		}
 		if got := alterLogger(t, c, "1", requestLogger, "") + alterLogger(t, c, "1", controllerLogger, ""); got != "" {

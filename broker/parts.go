@@ -45,6 +45,7 @@ import (
 	"github.com/gracchus-mq/gracchus/mirror"
 	"github.com/gracchus-mq/gracchus/relay"
 	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/security/audit"
 	"github.com/gracchus-mq/gracchus/share"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -95,6 +96,7 @@ type parts struct {
 	review       *review.Monitor // after a restore from a backup, keeps outdated metadata from deleting records
 	losses       *losses.Store   // the reports about lost records that no operator has acknowledged
 	lossCounter  *losses.Counter
+	audit        *audit.Log
 	authorizer   *authorizer     // nil if everybody may do everything
 	tokens       *tokens.Manager // nil if there are no delegation tokens
 
@@ -183,6 +185,7 @@ func (p *parts) phases() []lifecycle.Phase {
 		{Name: "configuration changes", Start: p.startConfigs, Stop: lifecycle.StopOf(&p.configs)},
 		{Name: "certificates", Start: p.loadCertificates},
 		{Name: "finalized features", Start: p.startFeatures, Stop: lifecycle.StopOf(&p.features)},
+		{Name: "audit log", Start: p.openAudit, Stop: lifecycle.PlainStopOf(&p.audit, (*audit.Log).Close)},
 		{Name: "ACLs", Start: p.startAuthorizer, Stop: lifecycle.StopOf(&p.authorizer)},
 		{Name: "check of ZooKeeper's security", Start: p.checkExposure, Stop: lifecycle.StopOf(&p.exposure)},
 		{Name: "reports of losses", Start: p.startLosses, Stop: lifecycle.StopOf(&p.lossCounter)},

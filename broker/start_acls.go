@@ -19,7 +19,23 @@ import (
 type authorizer struct {
 	acls    *acls.Store
 	session *session.Client // only if the ACLs are in a ZooKeeper of their own
-	audit   *audit.Log
+}
+
+// openAudit opens the audit log, which every broker has.
+func (p *parts) openAudit(context.Context) (err error) {
+	cfg := p.cfg.Authorizer
+	p.audit, err = audit.Open(audit.Config{
+		File:     cfg.AuditFile,
+		MaxBytes: cfg.AuditMaxBytes,
+		// Earlier releases did not open the file in this case, so a wrong path must not stop an upgrade.
+		IsFileOptional: !cfg.Enabled && !p.cfg.Web.ConsoleActions,
+		Allowed:        cfg.AuditAllowed,
+		BrokerLog:      p.levels.Logger(authorizerLogger),
+		ChangeLog:      p.levels.Fixed(),
+		// If an operator sets a level for this logger at run time, that level decides which decisions are audited.
+		Level: func() (slog.Level, bool) { return p.levels.Own(authorizerLogger) },
+	})
+	return err
 }
 
 // startAuthorizer reads all ACLs, so that they apply to the first request.
@@ -30,16 +46,6 @@ func (p *parts) startAuthorizer(ctx context.Context) error {
 	}
 	a := &authorizer{}
 	var err error
-	a.audit, err = audit.Open(audit.Config{
-		File:      cfg.AuditFile,
-		Allowed:   cfg.AuditAllowed,
-		BrokerLog: p.levels.Logger(authorizerLogger),
-		// If an operator sets a level for this logger at run time, that level decides what is audited.
-		Level: func() (slog.Level, bool) { return p.levels.Own(authorizerLogger) },
-	})
-	if err != nil {
-		return err
-	}
 	zk := p.zk
 	if cfg.ZooKeeper != nil { // the ACLs are in a ZooKeeper of their own
 		settings, err := zookeeper.SessionConfig(hostenv.Env(p.env), *cfg.ZooKeeper, nil) // nil: it is not the embedded ZooKeeper
@@ -47,7 +53,6 @@ func (p *parts) startAuthorizer(ctx context.Context) error {
 			a.session, err = session.New(settings)
 		}
 		if err != nil {
-			a.audit.Close()
 			return fmt.Errorf("authorizer.zookeeper.url: %w", err)
 		}
 		zk = zkmeta.New(a.session)
@@ -77,12 +82,11 @@ func (p *parts) checkExposure(context.Context) error {
 	return nil
 }
 
-// Stop stops following the ACLs, and closes the audit log.
+// Stop stops following the ACLs.
 func (a *authorizer) Stop(ctx context.Context) error {
 	err := a.acls.Stop(ctx)
 	if a.session != nil {
 		err = errors.Join(err, a.session.Stop(ctx))
 	}
-	a.audit.Close()
 	return err
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/hostenv"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/release"
-	"github.com/gracchus-mq/gracchus/security/audit"
 )
 
 // startConsole is a step of the broker's start. It adds the web console to the HTTP port, if the broker has one. The console
@@ -30,14 +29,7 @@ func (p *parts) startConsole(context.Context) error {
 	if cfg.Schemas, err = schemas.New(p.cfg.SchemaRegistry); err != nil {
 		return err
 	}
-	if file := p.cfg.Authorizer.AuditFile; file != "" && cfg.Actions {
-		// The broker writes to this audit file too. The console opens it again to get its own queue of lines. Otherwise a flood
-		// of denied requests could fill the queue, and the line about an action would be dropped.
-		if cfg.Audit, err = audit.Open(audit.Config{File: file, BrokerLog: p.logger}); err != nil {
-			cfg.Schemas.Close()
-			return err
-		}
-	}
+	cfg.Audit = p.audit
 	p.console = console.New(cfg)
 	p.budgets.Add(p.console.Budgets)
 	p.web.SetConsole(p.console)

@@ -70,7 +70,7 @@ func (p *parts) startServer(ctx context.Context) error {
 	}
 	if p.authorizer != nil {
 		cfg.ACLs = p.authorizer.acls.Snapshot
-		cfg.Audit = p.authorizer.audit
+		cfg.Audit = p.audit
 	}
 	// The broker sends requests to itself through a listener inside the process.
 	self := server.Listener{Listener: p.self, Name: p.cfg.InterBroker, Protocol: "PLAINTEXT", InterBroker: true, Internal: true}
@@ -177,6 +177,7 @@ func (p *parts) routes() ([]server.Route, error) {
 	// identity finds out under which principal and address the other brokers see this one.
 	identity := &listener.Identity{Dialer: p.brokerDialer(), View: p.view, Logger: p.logger}
 	deps.OwnLogins = identity.Logins
+	deps.Audit = p.audit
 	deps.AddBudgets = p.budgets.Add
 	deps.EffectiveSettings = p.effectiveSettings
 	if p.authorizer != nil {

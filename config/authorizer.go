@@ -19,9 +19,10 @@ type Authorizer struct {
 	AllowUnlisted bool                 // allow.everyone.if.no.acl.found
 	// ZooKeeper (authorizer.zookeeper.*) is where the ACLs are stored. If it is nil, they are in
 	// the cluster's ZooKeeper.
-	ZooKeeper    *ZooKeeper
-	AuditFile    string // gracchus.audit.log.file; "" means the broker's log
-	AuditAllowed bool   // gracchus.audit.log.allowed: the audit log also gets the requests that were allowed
+	ZooKeeper     *ZooKeeper
+	AuditFile     string // gracchus.audit.log.file; "" means the broker's log
+	AuditMaxBytes int64  // gracchus.audit.log.max.bytes; 0 means no limit
+	AuditAllowed  bool   // gracchus.audit.log.allowed: the audit log also gets the requests that were allowed
 }
 
 // aclAuthorizer is the only supported value of authorizer.class.name.
@@ -57,6 +58,7 @@ func authorizerOf(v values, given map[string]string, java JVM, cluster *ZooKeepe
 	a := Authorizer{
 		AllowUnlisted: v.bool("allow.everyone.if.no.acl.found"),
 		AuditFile:     v.string("gracchus.audit.log.file"),
+		AuditMaxBytes: v.int64("gracchus.audit.log.max.bytes"),
 		AuditAllowed:  v.bool("gracchus.audit.log.allowed"),
 	}
 	const class = "authorizer.class.name"

@@ -78,8 +78,10 @@ var ownProperties = []property{
 		doc: "Transactional ids can take this many bytes of memory. At this limit there can be no new ones. " +
 			"0 means a sixteenth of the heap's limit."},
 	{name: "gracchus.audit.log.file", kind: kindString, value: "", own: true,
-		doc: "The broker appends denied operations and the actions of the console to this file, which may be renamed at " +
-			"any time. If it is empty, they go to the broker's log."},
+		doc: "The broker appends its audit log to this file: changes with their authors, denied operations, and the actions of " +
+			"the console. The file may be renamed at any time. If this is empty, the lines go to the broker's log."},
+	{name: "gracchus.audit.log.max.bytes", kind: kindLong, value: "1073741824", valid: atLeast(0), own: true,
+		doc: "While the audit file has this size, its lines go to the broker's log. The broker deletes no line. 0 means no limit."},
 	{name: "gracchus.audit.log.allowed", kind: kindBool, value: "false", own: true,
 		doc: "If this is true, the audit log also has the operations that were allowed."},
 	{name: "gracchus.log.max.open.files", kind: kindInt, value: "0", valid: atLeast(0), own: true,

@@ -133,6 +133,33 @@ func (s *Configs) Set(ctx context.Context, entity ConfigEntity, values map[strin
 // again, so edit may be called more than once. If edit returns an error, Update
 // returns it and writes nothing. See [Configs.Set] for ErrNoController.
 func (s *Configs) Update(ctx context.Context, entity ConfigEntity, edit func(map[string]string) error) error {
+	update := ConfigUpdate{Entity: entity}
+	err := s.update(ctx, &update, edit)
+	update.IsStored = err == nil
+	if observe, ok := ctx.Value(configObserverKey{}).(func(ConfigUpdate)); ok {
+		observe(update)
+	}
+	return err
+}
+
+// ConfigUpdate is what a call of [Configs.Update] has done.
+type ConfigUpdate struct {
+	Entity   ConfigEntity
+	Before   map[string]string // the values that the write has replaced, or would have; nil if they could not be read
+	After    map[string]string // the values of the write; nil if none was tried
+	IsStored bool              // ZooKeeper has confirmed the write
+}
+
+type configObserverKey struct{}
+
+// ObserveConfigUpdates returns a context with which each call of [Configs.Update] ends with a call of observe.
+func ObserveConfigUpdates(ctx context.Context, observe func(ConfigUpdate)) context.Context {
+	return context.WithValue(ctx, configObserverKey{}, observe)
+}
+
+// update does the work of Update, and fills in u.Before and u.After.
+func (s *Configs) update(ctx context.Context, u *ConfigUpdate, edit func(map[string]string) error) error {
+	entity := u.Entity
 	for isRetry := false; ; isRetry = true {
 		r, exists, err := s.getOrWatch(ctx, entity.Path(), nil)
 		if err != nil {
@@ -144,11 +171,17 @@ func (s *Configs) Update(ctx context.Context, entity ConfigEntity, edit func(map
 		}
 		before := maps.Clone(values)
 		if err := edit(values); err != nil {
+			u.Before = before
+			u.After = nil
 			return err
 		}
 		if isRetry && exists && maps.Equal(before, values) {
-			return nil // the node has the change already, for example because only the response to the earlier write was lost
+			// The node has the change already, for example because only the response to the earlier write was lost.
+			// So u keeps the values of that write.
+			return nil
 		}
+		u.Before = before
+		u.After = values
 		data, err := EncodeConfig(values)
 		if err != nil {
 			return fmt.Errorf("write the configuration of %v: %w", entity, err)

@@ -24,6 +24,14 @@ const Prefix = "gracchus.report."
 // them all. The requests of other clients wait, as with Kafka.
 const ConsoleClientID = "gracchus-console"
 
+// ConsoleActionClientPrefix begins the client id with which the console makes a change. The browser's address follows.
+const ConsoleActionClientPrefix = ConsoleClientID + "@"
+
+// IsConsole reports whether a client id is one of the console's.
+func IsConsole(clientID string) bool {
+	return clientID == ConsoleClientID || strings.HasPrefix(clientID, ConsoleActionClientPrefix)
+}
+
 // Kind is a kind of report.
 type Kind string
 

@@ -41,17 +41,30 @@ func (h *configHandlers) alterClientQuotas(
 	return nil
 }
 
-// alterQuotas stores the changes for one entity in ZooKeeper. An entity can have several parts, such as a user and a client id.
-// A part without a name stands for the default.
+// alterQuotas stores the changes for one entity in ZooKeeper.
 func (h *configHandlers) alterQuotas(ctx context.Context, q *kmsg.AlterClientQuotasRequestEntry, validateOnly bool) error {
+	parts, err := quotaEntityParts(q)
+	if err != nil {
+		return err
+	}
+	ops := make([]dynconfig.QuotaOp, len(q.Ops))
+	for i, op := range q.Ops {
+		ops[i] = dynconfig.QuotaOp{QuotaValue: dynconfig.QuotaValue{Name: op.Key, Value: op.Value}, Remove: op.Remove}
+	}
+	return h.quotas.Alter(ctx, parts, ops, validateOnly)
+}
+
+// quotaEntityParts returns the entity of a change. An entity can have several parts, such as a user and a client id.
+// A part without a name stands for the default.
+func quotaEntityParts(q *kmsg.AlterClientQuotasRequestEntry) ([]zkmeta.EntityPart, error) {
 	var parts []zkmeta.EntityPart
 	for _, e := range q.Entity {
 		kind, known := quotaEntityTypes[e.Type]
 		if !known {
-			return invalidRequest("Unhandled client quota entity type: %s", e.Type)
+			return nil, invalidRequest("Unhandled client quota entity type: %s", e.Type)
 		}
 		if e.Name != nil && *e.Name == "" {
-			return invalidRequest("Empty %s not supported", e.Type)
+			return nil, invalidRequest("Empty %s not supported", e.Type)
 		}
 		part := zkmeta.EntityPart{Type: kind, Default: e.Name == nil}
 		part.Name = text.OrEmpty(e.Name)
@@ -63,9 +76,5 @@ func (h *configHandlers) alterQuotas(ctx context.Context, q *kmsg.AlterClientQuo
 			parts = append(parts, part)
 		}
 	}
-	ops := make([]dynconfig.QuotaOp, len(q.Ops))
-	for i, op := range q.Ops {
-		ops[i] = dynconfig.QuotaOp{QuotaValue: dynconfig.QuotaValue{Name: op.Key, Value: op.Value}, Remove: op.Remove}
-	}
-	return h.quotas.Alter(ctx, parts, ops, validateOnly)
+	return parts, nil
 }

@@ -13,17 +13,7 @@ import (
 func (h *configHandlers) alterConfigs(
 	ctx context.Context, r *server.Request, req *kmsg.AlterConfigsRequest, resp *kmsg.AlterConfigsResponse,
 ) error {
-	changes := make([]resourceChange, len(req.Resources))
-	for i, q := range req.Resources {
-		changes[i] = resourceChange{kind: q.ResourceType, name: q.ResourceName, replaces: true}
-		for _, c := range q.Configs {
-			changes[i].ops = append(changes[i].ops, topics.ConfigOp{
-				Name:  c.Name,
-				Value: c.Value,
-				Op:    kmsg.IncrementalAlterConfigOpSet,
-			})
-		}
-	}
+	changes := replacements(req)
 	// Some settings make the broker copy records between topics: the dead letter topic of a group, and the routes of a relay
 	// topic. deadLetterRights and relayRights check that the sender would be allowed to make these copies itself.
 	apply := func(c *resourceChange) error {
@@ -43,4 +33,20 @@ func (h *configHandlers) alterConfigs(
 		resp.Resources = append(resp.Resources, out)
 	}
 	return nil
+}
+
+// replacements returns the changes of a request.
+func replacements(req *kmsg.AlterConfigsRequest) []resourceChange {
+	changes := make([]resourceChange, len(req.Resources))
+	for i, q := range req.Resources {
+		changes[i] = resourceChange{kind: q.ResourceType, name: q.ResourceName, replaces: true}
+		for _, c := range q.Configs {
+			changes[i].ops = append(changes[i].ops, topics.ConfigOp{
+				Name:  c.Name,
+				Value: c.Value,
+				Op:    kmsg.IncrementalAlterConfigOpSet,
+			})
+		}
+	}
+	return changes
 }

@@ -32,7 +32,7 @@ func (c *configReads) read(
 	}
 	// The console gets an error instead of waiting. All its pages share a connection, so a request that waits would make
 	// this broker look dead.
-	fromConsole := c.request.Header.ClientID == report.ConsoleClientID
+	fromConsole := report.IsConsole(c.request.Header.ClientID)
 	if fromConsole && c.zooKeeperLost != nil && c.zooKeeperLost() {
 		return nil, apierror.New(kerr.RequestTimedOut, "The broker has no connection to ZooKeeper")
 	}

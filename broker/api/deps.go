@@ -36,6 +36,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/acl"
+	"github.com/gracchus-mq/gracchus/security/audit"
 	"github.com/gracchus-mq/gracchus/share"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -121,6 +122,7 @@ type Deps struct {
 	EffectiveSettings func() map[string]int64
 	// AddBudgets registers a function that reports how much of their memory limits the handlers use. Optional.
 	AddBudgets func(func() []budget.Usage)
+	Audit      *audit.Log        // gets the changes that requests make; optional
 	Metrics    *metrics.Registry // optional
 	Logger     *slog.Logger      // optional
 	Levels     *loglevel.Levels  // the loggers whose levels clients can change; nil: none

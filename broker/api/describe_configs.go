@@ -32,6 +32,7 @@ import (
 // This file has three types, each of which embeds the one before: describeConfigs has what all requests share, describeRequest adds
 // one request, and describedResource adds one resource of that request. A describedResource thus has the fields of all three.
 type describeConfigs struct {
+	audit       auditor
 	brokerID    int32
 	view        *cluster.View
 	settings    *config.Settings

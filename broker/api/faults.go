@@ -28,7 +28,7 @@ type faultable struct {
 
 // newFaultable returns nil if faults are off, or do not apply to the sender. That check is all that faults cost a usual broker.
 func newFaultable(ctx context.Context, list *faults.List, r *server.Request, group string) *faultable {
-	if list == nil || r.BetweenBrokers() || r.Header.ClientID == report.ConsoleClientID {
+	if list == nil || r.BetweenBrokers() || report.IsConsole(r.Header.ClientID) {
 		return nil
 	}
 	return &faultable{list: list, ctx: ctx, clientID: r.Header.ClientID, group: group, stopping: r.Draining()}

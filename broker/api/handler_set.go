@@ -32,6 +32,7 @@ type handlerSet struct {
 	security        *securityHandlers
 	configs         *configHandlers
 	describer       *describeConfigs
+	audit           auditor
 
 	// failover makes requests for metadata wait for the new leaders during a fail-over. It may be nil.
 	failover *failover.Agent
@@ -45,6 +46,7 @@ type handlerSet struct {
 // newHandlerSet builds the handlers from their dependencies.
 func newHandlerSet(d *Deps, sessions *fetch.Manager) *handlerSet {
 	h := &handlerSet{failover: d.Failover, faults: d.Faults, maxComputing: d.Sizes.SpareCores(), maxWaiting: d.Sizes.WaitingHandlers()}
+	h.audit = auditor{d}
 	codes := errorCodes{log: d.Logger} // converts Go errors to Kafka's error codes
 	addRetry := txn.AddRetry{Backoff: d.GroupLimits.AddPartitionsBackoff, Max: d.GroupLimits.AddPartitionsBackoffMax}
 	// guard makes sure that a partition belongs to a transaction before the transaction writes to it (KIP-890).
@@ -93,6 +95,7 @@ func (h *handlerSet) buildClusterHandlers(d *Deps, codes errorCodes, creator *au
 		cache:         d.MetadataCache,
 		settings:      d.Settings,
 		creator:       creator,
+		audit:         h.audit,
 		maxPartitions: maxPagePartitions(d.Settings),
 		codes:         codes,
 	}
@@ -131,7 +134,7 @@ func (h *handlerSet) buildCoordinatorHandlers(d *Deps, codes errorCodes, creator
 		codes:      codes,
 	}
 	h.streams = &streamsGroupHandlers{groups: d.Coordinators.Groups, codes: codes, log: d.Logger,
-		creator: &internalTopicCreator{topics: d.Topics, log: d.Logger, attempts: map[string]*creationAttempt{}}}
+		creator: &internalTopicCreator{topics: d.Topics, audit: h.audit, log: d.Logger, attempts: map[string]*creationAttempt{}}}
 	h.shares = &shareGroupHandlers{
 		groups:     d.Coordinators.ShareGroups,
 		states:     d.Coordinators.ShareClient,
@@ -184,6 +187,7 @@ func (h *handlerSet) buildAdminHandlers(d *Deps, codes errorCodes) {
 	}
 	h.describer = &describeConfigs{
 		brokerID:               d.BrokerID,
+		audit:                  h.audit,
 		view:                   d.View,
 		settings:               d.Settings,
 		topics:                 d.Topics,

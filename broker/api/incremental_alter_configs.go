@@ -14,13 +14,7 @@ import (
 func (h *configHandlers) incrementalAlterConfigs(
 	ctx context.Context, r *server.Request, req *kmsg.IncrementalAlterConfigsRequest, resp *kmsg.IncrementalAlterConfigsResponse,
 ) error {
-	changes := make([]resourceChange, len(req.Resources))
-	for i, q := range req.Resources {
-		changes[i] = resourceChange{kind: q.ResourceType, name: q.ResourceName}
-		for _, c := range q.Configs {
-			changes[i].ops = append(changes[i].ops, topics.ConfigOp{Name: c.Name, Value: c.Value, Op: c.Op})
-		}
-	}
+	changes := incrementalChanges(req)
 	// Some settings make the broker copy records between topics: the dead letter topic of a group, and the routes of a relay
 	// topic. deadLetterRights and relayRights check that the sender would be allowed to make these copies itself.
 	apply := func(c *resourceChange) error {
@@ -43,4 +37,16 @@ func (h *configHandlers) incrementalAlterConfigs(
 		resp.Resources = append(resp.Resources, out)
 	}
 	return nil
+}
+
+// incrementalChanges returns the changes of a request.
+func incrementalChanges(req *kmsg.IncrementalAlterConfigsRequest) []resourceChange {
+	changes := make([]resourceChange, len(req.Resources))
+	for i, q := range req.Resources {
+		changes[i] = resourceChange{kind: q.ResourceType, name: q.ResourceName}
+		for _, c := range q.Configs {
+			changes[i].ops = append(changes[i].ops, topics.ConfigOp{Name: c.Name, Value: c.Value, Op: c.Op})
+		}
+	}
+	return changes
 }

@@ -24,7 +24,8 @@ type metadata struct {
 	view      *cluster.View
 	settings  *config.Settings
 	creator   *autoCreator // creates missing topics
-	codes     errorCodes   // converts errors to Kafka's error codes
+	audit     auditor
+	codes     errorCodes // converts errors to Kafka's error codes
 	cache     *MetadataCache
 
 	maxPartitions int32 // the most partitions in one page of DescribeTopicPartitions
@@ -164,6 +165,7 @@ func (h *metadata) createMissing(
 		default:
 			attempts++
 			err := h.creator.create(ctx, name, &created)
+			h.audit.autoCreated(r, name, err)
 			// After these two errors the topic exists or may still appear, so the client should ask again.
 			mayAppear := errors.Is(err, kerr.TopicAlreadyExists) || errors.Is(err, kerr.RequestTimedOut)
 			if err != nil && !mayAppear {

@@ -55,7 +55,9 @@ func damageReport(res *describedResource) any {
 			return report.DamageList{Denied: true}
 		}
 		by := []any{"user", res.sender.Principal.String(), "client", res.sender.ClientHost}
-		if err := res.replicas.Skips.Start(q.Topic, *q.Skip, by...); err != nil {
+		err := res.replicas.Skips.Start(q.Topic, *q.Skip, by...)
+		res.recordSkip(q.Topic, *q.Skip, err)
+		if err != nil {
 			return report.DamageList{Error: err.Error()}
 		}
 	}

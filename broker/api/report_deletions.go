@@ -37,7 +37,9 @@ func releaseReport(res *describedResource) any {
 		if err != nil {
 			return nil, fmt.Errorf("%q is no id of a broker", written)
 		}
-		return res.controller.ReleaseFromDeletions(res.ctx, int32(id))
+		released, err := res.controller.ReleaseFromDeletions(res.ctx, int32(id))
+		res.recordCommand("Broker:"+written, "release from deletions", err)
+		return released, err
 	})
 }
 

@@ -101,5 +101,6 @@ func (res *describedResource) maySeeLoss(l replicastatus.Loss) bool {
 func (res *describedResource) acknowledgeLosses(q report.LossQuery, selected []replicastatus.Loss) (err error) {
 	by := []any{"user", res.sender.Principal.String(), "client", res.sender.ClientHost, "id", q.Acknowledge}
 	res.sender.Yield(func() { err = res.losses.Acknowledge(context.WithoutCancel(res.ctx), selected, by...) })
+	res.recordCommand("Losses:"+q.Acknowledge, "acknowledge", err, oldValue("reports", decimal(len(selected))))
 	return err
 }

@@ -130,6 +130,9 @@ func mirrorBrokerReport(res *describedResource) (value any) {
 		defer func() { <-res.mirrorSlots }()
 		value = mirrorReportByName(ctx, res.mirrors, res.ConfigNames[0])
 	})
+	if mirror, restores := strings.CutPrefix(res.ConfigNames[0], mirrorstatus.RestorePrefix); restores && value != nil {
+		res.recordRestore(mirror, value.(mirrorstatus.Round))
+	}
 	if status, isStatus := value.(mirrorstatus.Broker); isStatus {
 		return res.visibleMirrorStatus(status)
 	}

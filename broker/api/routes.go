@@ -25,6 +25,7 @@ import (
 //
 //   - The function decoded decodes the request for the handler, and encodes the handler's response.
 //   - decodedWithin and decodedFromController do the same, but have other limits for the number of elements in a request.
+//   - audited writes the changes of a request to the audit log.
 //   - withFaults lets a test cause faults for the request, if the broker allows that.
 //   - withFreshView makes a request wait briefly during a fail-over, so that the response names the new leaders.
 
@@ -165,7 +166,7 @@ func (h *handlerSet) groupRoutes() []server.Route {
 		},
 		{
 			Key: protocol.OffsetCommit, Min: 0, Max: 10,
-			Handle: decoded(withFaults(h, h.groups.offsetCommit)),
+			Handle: decoded(withFaults(h, audited(h, h.audit.offsetCommit, h.groups.offsetCommit))),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Read), acl.Topic: acl.SetOf(acl.Read)},
 		},
 		{
@@ -185,7 +186,7 @@ func (h *handlerSet) groupRoutes() []server.Route {
 		},
 		{
 			Key: protocol.LeaveGroup, Min: 0, Max: 5,
-			Handle: decoded(h.groups.leaveGroup),
+			Handle: decoded(audited(h, h.audit.leaveGroup, h.groups.leaveGroup)),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Read)},
 		},
 		{
@@ -200,7 +201,7 @@ func (h *handlerSet) groupRoutes() []server.Route {
 		},
 		{
 			Key: protocol.ConsumerGroupDescribe, Min: 0, Max: 1, MaxConcurrent: h.maxComputing,
-			Handle: decoded(h.groups.consumerGroupDescribe),
+			Handle: describesGroups(decoded(h.groups.consumerGroupDescribe)),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Describe), acl.Topic: acl.SetOf(acl.Describe)},
 		},
 		{
@@ -214,12 +215,12 @@ func (h *handlerSet) groupRoutes() []server.Route {
 		},
 		{
 			Key: protocol.StreamsGroupDescribe, Min: 0, Max: 0, MaxConcurrent: h.maxComputing,
-			Handle: decoded(h.streams.streamsGroupDescribe),
+			Handle: describesGroups(decoded(h.streams.streamsGroupDescribe)),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Describe), acl.Topic: acl.SetOf(acl.Describe)},
 		},
 		{
 			Key: protocol.DescribeGroups, Min: 0, Max: 6, MaxConcurrent: h.maxComputing,
-			Handle: decoded(h.groups.describeGroups),
+			Handle: describesGroups(decoded(h.groups.describeGroups)),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Describe)},
 		},
 		{
@@ -229,12 +230,12 @@ func (h *handlerSet) groupRoutes() []server.Route {
 		},
 		{
 			Key: protocol.DeleteGroups, Min: 0, Max: 2,
-			Handle: decoded(h.groups.deleteGroups),
+			Handle: decoded(audited(h, h.audit.deleteGroups, h.groups.deleteGroups)),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Delete)},
 		},
 		{
 			Key: protocol.OffsetDelete, Min: 0, Max: 0,
-			Handle: decoded(h.groups.offsetDelete),
+			Handle: decoded(audited(h, h.audit.offsetDelete, h.groups.offsetDelete)),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Delete), acl.Topic: acl.SetOf(acl.Read)},
 		},
 	}
@@ -260,12 +261,12 @@ func (h *handlerSet) shareGroupRoutes() []server.Route {
 		},
 		{
 			Key: protocol.AlterShareGroupOffsets, Min: 0, Max: 0, MaxConcurrent: h.maxWaiting, Waits: true,
-			Handle: decoded(h.shares.alterShareGroupOffsets),
+			Handle: decoded(audited(h, h.audit.alterShareGroupOffsets, h.shares.alterShareGroupOffsets)),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Read), acl.Topic: acl.SetOf(acl.Read)},
 		},
 		{
 			Key: protocol.DeleteShareGroupOffsets, Min: 0, Max: 0, MaxConcurrent: h.maxWaiting, Waits: true,
-			Handle: decoded(h.shares.deleteShareGroupOffsets),
+			Handle: decoded(audited(h, h.audit.deleteShareGroupOffsets, h.shares.deleteShareGroupOffsets)),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Delete), acl.Topic: acl.SetOf(acl.Read)},
 		},
 
@@ -319,7 +320,7 @@ func (h *handlerSet) transactionRoutes() []server.Route {
 		},
 		{
 			Key: protocol.WriteTxnMarkers, Min: 0, Max: 2,
-			Handle: decoded(h.txns.writeTxnMarkers),
+			Handle: decoded(audited(h, h.audit.writeTxnMarkers, h.txns.writeTxnMarkers)),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Alter, acl.ClusterAction)},
 		},
 		{
@@ -345,7 +346,7 @@ func (h *handlerSet) topicAdminRoutes() []server.Route {
 	return []server.Route{
 		{
 			Key: protocol.CreateTopics, Min: 0, Max: 7, MaxConcurrent: h.maxWaiting, Waits: true,
-			Handle: decoded(h.topics.createTopics),
+			Handle: decoded(audited(h, h.audit.createTopics, h.topics.createTopics)),
 			Rights: server.Rights{
 				acl.Cluster: acl.SetOf(acl.Create),
 				acl.Topic:   acl.SetOf(acl.Create, acl.DescribeConfigs, acl.Read, acl.Write),
@@ -353,22 +354,22 @@ func (h *handlerSet) topicAdminRoutes() []server.Route {
 		},
 		{
 			Key: protocol.DeleteTopics, Min: 0, Max: 6, MaxConcurrent: h.maxWaiting, Waits: true,
-			Handle: decoded(h.topics.deleteTopics),
+			Handle: decoded(audited(h, h.audit.deleteTopics, h.topics.deleteTopics)),
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Describe, acl.Delete, acl.Read)},
 		},
 		{
 			Key: protocol.CreatePartitions, Min: 0, Max: 3, MaxConcurrent: h.maxWaiting, Waits: true,
-			Handle: decoded(h.topics.createPartitions),
+			Handle: decoded(audited(h, h.audit.createPartitions, h.topics.createPartitions)),
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Alter)},
 		},
 		{
 			Key: protocol.ElectLeaders, Min: 0, Max: 2, MaxConcurrent: h.maxWaiting, Waits: true,
-			Handle: decoded(h.controller.electLeaders),
+			Handle: decoded(audited(h, h.audit.electLeaders, h.controller.electLeaders)),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Alter)},
 		},
 		{
 			Key: protocol.AlterPartitionReassignments, Min: 0, Max: 1, MaxConcurrent: h.maxWaiting, Waits: true,
-			Handle: decoded(h.controller.alterPartitionReassignments),
+			Handle: decoded(audited(h, h.audit.alterPartitionReassignments, h.controller.alterPartitionReassignments)),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Alter)},
 		},
 		{
@@ -378,7 +379,7 @@ func (h *handlerSet) topicAdminRoutes() []server.Route {
 		},
 		{
 			Key: protocol.DeleteRecords, Min: 0, Max: 2, MaxConcurrent: h.maxWaiting, Waits: true,
-			Handle: decoded(h.replicas.deleteRecords),
+			Handle: decoded(audited(h, h.audit.deleteRecords, h.replicas.deleteRecords)),
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Delete)},
 		},
 	}
@@ -404,7 +405,7 @@ func (h *handlerSet) configRoutes() []server.Route {
 		},
 		{
 			Key: protocol.AlterConfigs, Min: 0, Max: 2, MaxConcurrent: h.maxWaiting, Waits: true,
-			Handle: decoded(h.configs.alterConfigs),
+			Handle: decoded(audited(h, h.audit.alterConfigs, h.configs.alterConfigs)),
 			Rights: server.Rights{
 				acl.Topic:   acl.SetOf(acl.AlterConfigs, acl.Read, acl.Write),
 				acl.Cluster: acl.SetOf(acl.AlterConfigs),
@@ -413,7 +414,7 @@ func (h *handlerSet) configRoutes() []server.Route {
 		},
 		{
 			Key: protocol.IncrementalAlterConfigs, Min: 0, Max: 1, MaxConcurrent: h.maxWaiting, Waits: true,
-			Handle: decoded(h.configs.incrementalAlterConfigs),
+			Handle: decoded(audited(h, h.audit.incrementalAlterConfigs, h.configs.incrementalAlterConfigs)),
 			Rights: server.Rights{
 				acl.Topic:   acl.SetOf(acl.AlterConfigs, acl.Read, acl.Write),
 				acl.Cluster: acl.SetOf(acl.AlterConfigs, acl.Alter),
@@ -427,7 +428,7 @@ func (h *handlerSet) configRoutes() []server.Route {
 		},
 		{
 			Key: protocol.AlterClientQuotas, Min: 0, Max: 1, MaxConcurrent: h.maxWaiting, Waits: true,
-			Handle: decoded(h.configs.alterClientQuotas),
+			Handle: decoded(audited(h, h.audit.alterClientQuotas, h.configs.alterClientQuotas)),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.AlterConfigs)},
 		},
 	}
@@ -438,16 +439,16 @@ func (h *handlerSet) credentialRoutes() []server.Route {
 	return []server.Route{
 		{
 			Key: protocol.CreateDelegationToken, Min: 0, Max: 3, MaxConcurrent: h.maxWaiting, Waits: true,
-			Handle: decoded(h.security.createDelegationToken),
+			Handle: decoded(audited(h, h.audit.createDelegationToken, h.security.createDelegationToken)),
 			Rights: server.Rights{acl.User: acl.SetOf(acl.CreateTokens)},
 		},
 		{
 			Key: protocol.RenewDelegationToken, Min: 0, Max: 2, MaxConcurrent: h.maxWaiting, Waits: true,
-			Handle: decoded(h.security.renewDelegationToken),
+			Handle: decoded(audited(h, h.audit.renewDelegationToken, h.security.renewDelegationToken)),
 		},
 		{
 			Key: protocol.ExpireDelegationToken, Min: 0, Max: 2, MaxConcurrent: h.maxWaiting, Waits: true,
-			Handle: decoded(h.security.expireDelegationToken),
+			Handle: decoded(audited(h, h.audit.expireDelegationToken, h.security.expireDelegationToken)),
 		},
 		{
 			Key: protocol.DescribeDelegationToken, Min: 0, Max: 3, MaxConcurrent: h.maxComputing,
@@ -461,7 +462,7 @@ func (h *handlerSet) credentialRoutes() []server.Route {
 		},
 		{
 			Key: protocol.AlterUserScramCredentials, Min: 0, Max: 0, MaxConcurrent: h.maxWaiting, Waits: true,
-			Handle: decoded(h.security.alterUserScramCredentials),
+			Handle: decoded(audited(h, h.audit.alterUserScramCredentials, h.security.alterUserScramCredentials)),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Alter)},
 		},
 	}
@@ -472,7 +473,7 @@ func (h *handlerSet) brokerAdminRoutes() []server.Route {
 	return []server.Route{
 		{
 			Key: protocol.AlterReplicaLogDirs, Min: 0, Max: 2, MaxConcurrent: h.maxWaiting, Waits: true,
-			Handle: decoded(h.replicas.alterReplicaLogDirs),
+			Handle: decoded(audited(h, h.audit.alterReplicaLogDirs, h.replicas.alterReplicaLogDirs)),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Alter)},
 		},
 		{
@@ -483,7 +484,7 @@ func (h *handlerSet) brokerAdminRoutes() []server.Route {
 
 		{
 			Key: protocol.UpdateFeatures, Min: 0, Max: 2, MaxConcurrent: h.maxComputing,
-			Handle: decoded(h.controller.updateFeatures),
+			Handle: decoded(audited(h, h.audit.updateFeatures, h.controller.updateFeatures)),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Alter)},
 		},
 	}
@@ -507,12 +508,12 @@ func (h *handlerSet) aclRoutes() []server.Route {
 		},
 		{
 			Key: protocol.CreateAcls, Min: 0, Max: 3, MaxConcurrent: h.maxWaiting, Waits: true,
-			Handle: decoded(h.security.createACLs),
+			Handle: decoded(audited(h, h.audit.createACLs, h.security.createACLs)),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Alter)},
 		},
 		{
 			Key: protocol.DeleteAcls, Min: 0, Max: 3, MaxConcurrent: h.maxWaiting, Waits: true,
-			Handle: decoded(h.security.deleteACLs),
+			Handle: decoded(audited(h, h.audit.deleteACLs, h.security.deleteACLs)),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Alter)},
 		},
 	}

@@ -35,6 +35,7 @@ const (
 // for concurrent use.
 type internalTopicCreator struct {
 	topics Topics
+	audit  auditor
 	log    *slog.Logger
 	lines  loglimit.Limit // limits the rate of log lines
 
@@ -163,6 +164,7 @@ func (c *internalTopicCreator) createAll(ctx context.Context, r *server.Request,
 	changes := r.Quota().Changes(refuseOverQuota) // counts the new partitions for the quota controller_mutation_rate
 	// Create waits for ZooKeeper. Yield keeps that time from counting for the client's request quota.
 	r.Yield(func() { results = c.topics.Create(changes.Context(ctx), requests, leaderWait, validateOnly) })
+	c.audit.createdForStreams(r, requests, results)
 	return lists.Filter(results, func(result topics.CreateResult) bool { return hasFailed(result.Err) })
 }
 

@@ -1,18 +1,22 @@
 package console
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func TestActionThatPanicsHasFailed(t *testing.T) {
 	var log strings.Builder
-	a := newActions(Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}, nil)
+	connect := func(context.Context, string, string, ...kgo.Opt) (*kgo.Client, error) { return kgo.NewClient() } // it sends nothing
+	a := newActions(Config{Connect: connect, Logger: slog.New(slog.NewTextHandler(&log, nil))}, nil)
 	defer a.close()
-	r := &request{Request: httptest.NewRequest(http.MethodPost, createPath, nil), response: httptest.NewRecorder(), session: &session{}}
+	r := &request{Request: httptest.NewRequest(http.MethodPost, createPath, nil), response: httptest.NewRecorder(), session: &session{}, actions: a}
 	err := a.perform(r, &change{action: "create-topic", do: func(*request) (outcome, error) { panic("a bug") }})
 	if err == nil || asProblem(err).status != http.StatusInternalServerError {
 		t.Errorf("the error is %#v", err)

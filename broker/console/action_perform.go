@@ -4,14 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"net"
 	"net/http"
 	"runtime/debug"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	adminexplain "github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/report"
 )
 
 // change is a change of the cluster that the user has asked for in a form.
@@ -101,6 +106,15 @@ func (a *actions) doAndRecover(r *request, ch *change) (_ outcome, err error) {
 			}
 		}
 	}()
+	// The change gets its own client, whose id tells the brokers the browser's address for their audit logs.
+	browser, _, _ := net.SplitHostPort(r.RemoteAddr) // net/http always sets an address with a port
+	client, release, err := r.connectWith(kgo.ClientID(report.ConsoleActionClientPrefix + browser))
+	if err != nil {
+		return outcome{}, err
+	}
+	defer release()
+	r.client = client
+	r.admin = kadm.NewClient(client)
 	return ch.do(r)
 }
 
@@ -108,14 +122,14 @@ func (a *actions) doAndRecover(r *request, ch *change) (_ outcome, err error) {
 func (a *actions) logChange(r *request, ch *change, err error) error {
 	details := slices.Concat([]any{"action", ch.action, "user", r.principal(), "client", r.RemoteAddr}, ch.details)
 	if err == nil {
-		a.changeLog.Info("an action in the console has changed the cluster", details...)
+		a.log(slog.LevelInfo, "an action in the console has changed the cluster", details...)
 		return nil
 	}
 	p := ch.problemFor(r, err)
 	if errors.As(err, new(problem)) { // log the text that the user sees
 		err = errors.New(p.text)
 	}
-	a.changeLog.Warn("an action in the console has failed", append(details, "err", err)...)
+	a.log(slog.LevelWarn, "an action in the console has failed", append(details, "err", err)...)
 	return p
 }
 

@@ -30,7 +30,6 @@ type actions struct {
 	messages    *messages // the console's reader of records; its limits also apply to the actions that read dead letters
 	logger      *slog.Logger
 	audit       *audit.Log      // may be nil
-	changeLog   *slog.Logger    // writes to logger and to audit
 	guard       *guard          // refuses requests that other web sites have caused
 	results     recent[*result] // the results of the latest changes; only the login session that has made a change gets its result
 	plans       recent[*plan]   // the previews that wait for a confirmation
@@ -48,10 +47,6 @@ func newActions(cfg Config, ms *messages) *actions {
 		a.kinds[kind.path()] = kind
 	}
 	a.audit = cfg.Audit
-	a.changeLog = cfg.Logger
-	if cfg.Audit != nil {
-		a.changeLog = slog.New(slog.NewMultiHandler(cfg.Logger.Handler(), cfg.Audit.Handler()))
-	}
 	a.lifetimeCtx, a.stop = context.WithCancel(context.Background())
 	return a
 }
@@ -61,9 +56,12 @@ func (a *actions) close() {
 	a.stop()
 	a.busy.Lock()
 	defer a.busy.Unlock()
-	if a.audit != nil {
-		a.audit.Close()
-	}
+}
+
+// log writes a line about an action to the broker's log, and to the audit file.
+func (a *actions) log(level slog.Level, message string, attrs ...any) {
+	a.logger.Log(context.Background(), level, message, attrs...)
+	a.audit.CopyToFile(level, message, attrs...)
 }
 
 const (

@@ -41,6 +41,7 @@ func withActions(c *cluster, changes ...func(*console.Config)) *operator {
 		Open: true, Logins: true, Actions: true, ActionHosts: []string{"proxy.example"}, BrokerID: 1, Logger: slog.New(slog.NewTextHandler(o.log, nil)),
 		Authenticate: func(string, string) error { return nil },
 		Connect: func(ctx context.Context, user, password string, options ...kgo.Opt) (*kgo.Client, error) {
+			options = append([]kgo.Opt{kgo.ClientID(pagesClientID)}, options...) // a change must replace this id
 			if user != "" {
 				options = append(options, kgo.SeedBrokers("broker.example:9093"), kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism()))
 			}

@@ -56,7 +56,7 @@ type Config struct {
 	Logger   *slog.Logger
 	// Schemas decodes messages. It is optional, and Close closes it.
 	Schemas *schemas.Registry
-	// Audit is the audit log. Each action is logged both there and to Logger. It is optional, and Close closes it.
+	// Audit is the audit log. Each action is logged both to its file and to Logger. It is optional.
 	Audit *audit.Log
 	// TopicDefaults returns the default settings of topics. The console needs it because DescribeConfigs leaves out some
 	// defaults, such as that of retention.ms. It is optional.

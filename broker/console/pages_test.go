@@ -81,6 +81,19 @@ func (n *network) cut(address string) (repair func()) {
 	}
 }
 
+// pagesClientID marks the clients of sessions in a console with actions.
+const pagesClientID = "gracchus-console@pages"
+
+// authorCheck reads a broker's log. It fails the test if the console makes a change without naming the browser.
+type authorCheck struct{ t testing.TB }
+
+func (c authorCheck) Write(line []byte) (int, error) {
+	if text := string(line); strings.Contains(text, " msg=change ") && strings.Contains(text, " client="+pagesClientID+" ") {
+		c.t.Errorf("the audit log lacks the browser's address: %s", text)
+	}
+	return len(line), nil
+}
+
 // startBroker runs a broker until the end of the test.
 func (n *network) startBroker(t testing.TB, properties map[string]string) {
 	t.Helper()
@@ -93,7 +106,7 @@ func (n *network) startBroker(t testing.TB, properties map[string]string) {
 		FileID:             func(path string) (string, error) { return path, nil },
 		Hostname:           func(context.Context) string { return "machine" },
 		OpenZooKeeperStore: func(string) (zkserver.Store, error) { return zkserver.NewMemStore(), nil },
-		Logger:             slog.New(slog.DiscardHandler),
+		Logger:             slog.New(slog.NewTextHandler(authorCheck{t}, nil)),
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -61,7 +61,7 @@ func (r *request) readerNames(topic string, found readers) (names []string) {
 	}
 	for _, a := range list.Applications {
 		isReading := a.Connections > 0 && slices.Contains(clients.TopicNames(a.Read), topic)
-		if isReading && a.ClientID != report.ConsoleClientID && len(names) < rowsPerPage {
+		if isReading && !report.IsConsole(a.ClientID) && len(names) < rowsPerPage {
 			names = append(names, "client "+quote(a.ClientID)+" of "+a.User)
 		}
 	}

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"net"
+
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -22,6 +24,16 @@ func (c *conn) servesBrokers() bool { return c.fromBroker() || c.srv.cfg.ACLs !=
 
 // FromBroker reports whether the request came in on an inter-broker listener, or from the address of a broker.
 func (r *Request) FromBroker() bool { return r.conn.fromBroker() }
+
+// FromBrokerHost reports whether the request came from the host of this broker or of another one, on any listener.
+func (r *Request) FromBrokerHost() bool {
+	c := r.conn
+	ownHost, _, _ := net.SplitHostPort(c.net.LocalAddr().String()) // is empty for a connection inside the process
+	if c.host == ownHost || net.ParseIP(c.host).IsLoopback() {
+		return true
+	}
+	return c.srv.cfg.FromBroker != nil && c.srv.cfg.FromBroker(c.ctx, c.host)
+}
 
 // fromBroker remembers a positive answer in c.knownAsBroker. It checks a negative one again each time.
 func (c *conn) fromBroker() bool {

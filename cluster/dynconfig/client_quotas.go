@@ -108,7 +108,7 @@ func (q *ClientQuotas) Alter(ctx context.Context, parts []zkmeta.EntityPart, ops
 	if validateOnly {
 		return nil
 	}
-	entity := entityOf(parts)
+	entity := QuotaEntity(parts)
 	if err := q.ZooKeeper.Update(ctx, entity, edit); err != nil {
 		return ClientError(err)
 	}
@@ -182,8 +182,8 @@ func quotaEdit(allowed []quota.Property, ops []QuotaOp) (func(map[string]string)
 	}, nil
 }
 
-// entityOf returns the entity with these parts. If there are two, the first is a user and the second is a client id.
-func entityOf(parts []zkmeta.EntityPart) (e zkmeta.ConfigEntity) {
+// QuotaEntity returns the entity with these parts. If there are two, the first is a user and the second is a client id.
+func QuotaEntity(parts []zkmeta.EntityPart) (e zkmeta.ConfigEntity) {
 	for i, p := range parts {
 		switch {
 		case i > 0 && p.Default:

@@ -73,5 +73,5 @@ func (f *QuotaFilter) singleEntity() (entity zkmeta.ConfigEntity, ok bool) {
 	if len(parts) == 0 || alsoMatchesPairs {
 		return entity, false
 	}
-	return entityOf(parts), true
+	return QuotaEntity(parts), true
 }

@@ -1,11 +1,14 @@
-// Package audit writes the audit log: who was denied which operation, and on request also what was
-// allowed.
+// Package audit writes the audit log. It has two kinds of lines:
+//
+//   - A "change" says who has changed the cluster, or has tried to, and has the old and the new values.
+//   - A "decision" of the authorizer says who was denied which operation, and on request also what was allowed.
 //
 // A line contains names that clients choose. A name with unprintable characters is quoted, so that it cannot look like
 // another line or another field.
 package audit
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 
@@ -18,15 +21,20 @@ import (
 
 // Config says where the audit log goes and what it records.
 type Config struct {
-	File      string       // is appended to; "" means that the lines go to BrokerLog
-	Allowed   bool         // also log allowed operations
-	BrokerLog *slog.Logger // the log of the broker
-	// Level returns the log level that an operator has set for the audit log at run time, if any. Such a level overrides
+	File     string // is appended to; "" means that the lines go to the broker's log
+	MaxBytes int64  // while File has this size, the lines go to the broker's log; 0 means no limit
+	// IsFileOptional lets Open succeed although File cannot be opened. The lines go to the broker's log until it can.
+	IsFileOptional bool
+	Allowed        bool         // also log allowed operations
+	BrokerLog      *slog.Logger // the log of the broker, for decisions
+	// ChangeLog is the log of the broker, for changes and errors. Levels that clients set must not apply to it. nil means BrokerLog.
+	ChangeLog *slog.Logger
+	// Level returns the log level that an operator has set for decisions at run time, if any. Such a level overrides
 	// Allowed: INFO logs denied operations, DEBUG also allowed ones, and a level above INFO none. Level may be nil.
 	Level func() (level slog.Level, set bool)
 }
 
-// maxLines is the most lines within loglimit.Window that are written to a separate audit file. If the lines go to the
+// maxLines is the most decisions within loglimit.Window that are written to a separate audit file. If the lines go to the
 // broker's log, the lower default of loglimit applies.
 const maxLines = 10_000
 
@@ -34,35 +42,62 @@ const maxLines = 10_000
 type Log struct {
 	logsAllowed bool // Config.Allowed
 	level       func() (slog.Level, bool)
-	out         *slog.Logger
-	limit       loglimit.Limit
-	file        *file // nil if the lines go to the broker's log
+	file        *file // nil if there is none
+	toFile      output
+	toBrokerLog output
+	budgets     budgets
+}
+
+// output is a place to which lines can go.
+type output struct {
+	decisions     *slog.Logger
+	decisionLimit loglimit.Limit
+	changes       *slog.Logger
 }
 
 // Open opens the log. The caller closes it.
 func Open(cfg Config) (*Log, error) {
-	l := &Log{logsAllowed: cfg.Allowed, level: cfg.Level, out: cfg.BrokerLog}
+	l := &Log{logsAllowed: cfg.Allowed, level: cfg.Level}
+	l.toBrokerLog.decisions = cfg.BrokerLog
+	l.toBrokerLog.changes = cmp.Or(cfg.ChangeLog, cfg.BrokerLog)
+	l.budgets.report = l.reportMissing
 	if cfg.File == "" {
 		return l, nil
 	}
 	var err error
-	if l.file, err = openFile(cfg.File, cfg.BrokerLog); err != nil {
+	l.file, err = openFile(cfg.File, cfg.MaxBytes, !cfg.IsFileOptional, l.toBrokerLog.changes)
+	if err != nil {
 		return nil, err
 	}
-	l.out = slog.New(slog.NewTextHandler(l.file, nil))
-	l.limit.Max = maxLines
+	l.toFile.decisions = slog.New(slog.NewTextHandler(queueWriter{l.file, maxQueuedForDecisions}, nil))
+	l.toFile.changes = slog.New(slog.NewTextHandler(queueWriter{l.file, maxQueuedForChanges}, nil))
+	l.toFile.decisionLimit.Max = maxLines
 	return l, nil
 }
 
-// Close stops the goroutine that writes the file, after it has written the queued lines. Later lines are lost.
+// Close reports the missing lines, and writes the queued ones. Later lines are lost.
 func (l *Log) Close() {
+	l.budgets.close()
 	if l.file != nil {
 		l.file.running.Stop()
 	}
 }
 
-// Handler returns a handler for lines that are not events, such as the actions of the console. It does not limit their rate.
-func (l *Log) Handler() slog.Handler { return l.out.Handler() }
+// output returns the place to which lines go now.
+func (l *Log) output() *output {
+	if l.file == nil || l.file.unusable.Load() {
+		return &l.toBrokerLog
+	}
+	return &l.toFile
+}
+
+// CopyToFile writes a line to the file, if there is a usable one. It is for the actions of the console, which the broker's
+// log has anyway. A nil Log writes nothing.
+func (l *Log) CopyToFile(level slog.Level, message string, attrs ...any) {
+	if l != nil && l.output() == &l.toFile {
+		l.toFile.changes.Log(context.Background(), level, message, attrs...)
+	}
+}
 
 // Event is an operation that a client has asked for.
 type Event struct {
@@ -97,7 +132,11 @@ func (l *Log) Wants(allowed bool) bool {
 
 // Record writes an event, unless there are too many. The next line that is written says how many were dropped.
 func (l *Log) Record(e *Event) {
-	if !l.Wants(e.Allowed) || !l.limit.Allow() {
+	if !l.Wants(e.Allowed) {
+		return
+	}
+	out := l.output()
+	if !out.decisionLimit.Allow() {
 		return
 	}
 	what := "denied"
@@ -113,14 +152,10 @@ func (l *Log) Record(e *Event) {
 		slog.String("client", short(e.ClientID)),
 		slog.String("listener", e.Listener),
 	}
-	missing := l.limit.Suppressed() // the lines above the rate limit
-	if l.file != nil {
-		missing += l.file.takeDropped() // the lines that were lost to a slow disk or a failed write
-	}
-	if missing > 0 {
+	if missing := out.decisionLimit.Suppressed(); missing > 0 {
 		attrs = append(attrs, slog.Int("missing_before", missing))
 	}
-	l.out.LogAttrs(context.Background(), slog.LevelInfo, what, attrs...)
+	out.decisions.LogAttrs(context.Background(), slog.LevelInfo, what, attrs...)
 }
 
 // maxText is how many bytes of a name are logged.

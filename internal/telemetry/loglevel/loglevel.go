@@ -83,6 +83,9 @@ func (l *Levels) Logger(name string) *slog.Logger {
 	return slog.New(handler{Handler: l.base, own: l.findOrAdd(name), root: l.findOrAdd(Root)})
 }
 
+// Fixed returns a logger that ignores the levels which are set here. Only the level of the base handler applies.
+func (l *Levels) Fixed() *slog.Logger { return slog.New(l.base) }
+
 // Set sets the level of a logger. It returns false if there is no such logger.
 func (l *Levels) Set(name string, level slog.Level) bool {
 	own := l.find(name)
@@ -113,7 +116,7 @@ func (l *Levels) LogChange(name string) {
 	if n := l.changes.Suppressed(); n > 0 {
 		attributes = append(attributes, "not_logged_before", n)
 	}
-	slog.New(l.base).Info("a log level has changed", attributes...)
+	l.Fixed().Info("a log level has changed", attributes...)
 }
 
 // Own returns the level that was set for a logger itself.
