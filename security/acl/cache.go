@@ -21,7 +21,7 @@ func NewCache(s Subject) Cache { return Cache{subject: s} }
 
 // Use sets the client and the ACLs. If they have changed, it forgets all decisions.
 func (c *Cache) Use(s *Snapshot, principal security.Principal, host string) {
-	if c.id == s.id && c.subject.principal == principal && c.subject.origin.host == host {
+	if c.id == s.id && c.subject.principal == principal && c.subject.host == host {
 		c.subject.snapshot = s // Release may have dropped it
 		return
 	}

@@ -62,30 +62,25 @@ func networkOf(host string) netip.Prefix {
 	return network
 }
 
-// origin is where a client connects from.
-type origin struct {
-	host string // for the comparison with ACLs for a single host
-	// addresses is for the comparison with networks. It has the one address of a real client, and all addresses of a
-	// network that stands for its clients. It is the zero Prefix if the host is neither.
-	addresses netip.Prefix
-}
-
-func originOf(host string) origin {
-	network := networkOf(host)
-	if network.IsSingleIP() {
-		return origin{host: Host(network.Addr().String()), addresses: network}
-	}
-	if network.IsValid() {
-		return origin{host: host, addresses: network}
+// addressesOf returns the one address of a client as a network, or the network that stands for its clients in a report. For any
+// other host, it returns the zero Prefix. A decision calls it only if it meets an ACL for a network, so other clusters pay nothing.
+func addressesOf(host string) netip.Prefix {
+	if NamesNetwork(host) {
+		return networkOf(host)
 	}
 	addr, _ := netip.ParseAddr(host) // the zero Addr yields an invalid Prefix
 	addr = addr.Unmap()
-	return origin{host: host, addresses: netip.PrefixFrom(addr, addr.BitLen())} // PrefixFrom drops a zone
+	return netip.PrefixFrom(addr, addr.BitLen()) // PrefixFrom drops a zone
 }
 
-// isIn reports whether all addresses of the origin are in a network.
-func (o *origin) isIn(network netip.Prefix) bool {
-	return network.Bits() <= o.addresses.Bits() && network.Contains(o.addresses.Addr())
+// contains reports whether a network has all the addresses.
+func contains(network, addresses netip.Prefix) bool {
+	return network.Bits() <= addresses.Bits() && network.Contains(addresses.Addr())
+}
+
+// widen returns the network with this prefix length around the addresses. The length must not exceed theirs.
+func widen(addresses netip.Prefix, length int) netip.Prefix {
+	return netip.PrefixFrom(addresses.Addr(), length).Masked()
 }
 
 // networks has the effects of ACLs for networks. A lookup takes one step for each distinct prefix length.
@@ -103,17 +98,12 @@ func (n *networks) add(network netip.Prefix, added effect) {
 	}
 }
 
-// effectOn returns the sum of the effects of all networks that contain the origin.
-func (n *networks) effectOn(from *origin) (e effect) {
+// effectOn returns the sum of the effects of all networks that contain the addresses.
+func (n *networks) effectOn(addresses netip.Prefix) (e effect) {
 	for _, length := range n.lengths {
-		if length <= from.addresses.Bits() {
-			e.add(n.effects[from.widened(length)])
+		if length <= addresses.Bits() {
+			e.add(n.effects[widen(addresses, length)])
 		}
 	}
 	return e
-}
-
-// widened returns the network with this prefix length that contains the origin. The length must not exceed that of the origin.
-func (o *origin) widened(length int) netip.Prefix {
-	return netip.PrefixFrom(o.addresses.Addr(), length).Masked()
 }

@@ -82,9 +82,9 @@ func (s *Snapshot) Rights(principal security.Principal, p Pattern) []Right {
 
 // surrounding returns the narrowest of the named networks that is wider than a host and contains it, or Any.
 func surrounding(host string, named map[netip.Prefix]string) string {
-	from := originOf(host)
-	for length := from.addresses.Bits() - 1; length >= 0; length-- {
-		if name, ok := named[from.widened(length)]; ok {
+	addresses := addressesOf(host)
+	for length := addresses.Bits() - 1; length >= 0; length-- {
+		if name, ok := named[widen(addresses, length)]; ok {
 			return name
 		}
 	}
@@ -118,7 +118,7 @@ func (s Subject) GrantedOn(p Pattern) Operations { return s.ExplicitlyAllowed(p.
 // DeniedOn is like GrantedOn, but returns the operations that ACLs deny. The subject must come from [Snapshot.Subject], because
 // only then is s.snapshot set.
 func (s Subject) DeniedOn(p Pattern) (denied Operations) {
-	s.snapshot.matching(p.Type, p.example(), func(r *rules) { denied |= r.effectOn(s.principal, &s.origin).denied })
+	s.snapshot.matching(p.Type, p.example(), func(r *rules) { denied |= r.effectOn(s.principal, s.host).denied })
 	return denied
 }
 

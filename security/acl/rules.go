@@ -35,20 +35,20 @@ type hosts struct {
 	networks *networks         // nil if there are none
 }
 
-// from returns the effect on a client.
-func (h hosts) from(client *origin) effect {
+// from returns the effect on a client that connects from host.
+func (h hosts) from(host string) effect {
 	e := h.all
 	if h.some != nil {
-		e.add(h.some[client.host])
+		e.add(h.some[host])
 	}
 	if h.networks != nil {
-		e.add(h.networks.effectOn(client))
+		e.add(h.networks.effectOn(addressesOf(host)))
 	}
 	return e
 }
 
-func (h *hosts) add(a *Entry) {
-	network := networkOf(a.Host)
+// add adds an entry. network is its parsed host, or the zero Prefix.
+func (h *hosts) add(a *Entry, network netip.Prefix) {
 	switch {
 	case a.Host == Any:
 		h.all.add(a.effect())
@@ -67,16 +67,24 @@ func (h *hosts) add(a *Entry) {
 	}
 }
 
-func newRules(entries []Entry) *rules {
+func newRules(entries []Entry, policy *Policy) *rules {
 	r := &rules{entries: entries}
+	var parsed []netip.Prefix
+	if !policy.IgnoreNetworks {
+		parsed = networksOf(entries)
+	}
 	if len(entries) <= fewEntries {
-		r.networks = networksOf(entries)
+		r.networks = parsed
 		return r
 	}
 	r.byPrincipal = map[security.Principal]hosts{}
-	for _, a := range entries {
+	for i, a := range entries {
+		var network netip.Prefix
+		if parsed != nil {
+			network = parsed[i]
+		}
 		h := r.byPrincipal[a.Principal]
-		h.add(&a)
+		h.add(&a, network)
 		r.byPrincipal[a.Principal] = h
 	}
 	return r
@@ -106,18 +114,22 @@ func (a *Entry) effect() (e effect) {
 }
 
 // effectOn returns the effect of the pattern's ACLs on a client. That includes the ACLs for Everyone (User:*) and for Any host (*).
-func (r *rules) effectOn(principal security.Principal, client *origin) (e effect) {
+func (r *rules) effectOn(principal security.Principal, host string) (e effect) {
 	if r.byPrincipal != nil {
-		e = r.byPrincipal[principal].from(client)
-		e.add(r.byPrincipal[Everyone].from(client))
+		e = r.byPrincipal[principal].from(host)
+		e.add(r.byPrincipal[Everyone].from(host))
 		return e
+	}
+	var addresses netip.Prefix
+	if r.networks != nil {
+		addresses = addressesOf(host)
 	}
 	for i := range r.entries {
 		a := &r.entries[i]
 		if a.Principal != principal && a.Principal != Everyone {
 			continue
 		}
-		if a.Host == Any || a.Host == client.host || r.networks != nil && client.isIn(r.networks[i]) {
+		if a.Host == Any || a.Host == host || r.networks != nil && contains(r.networks[i], addresses) {
 			e.add(a.effect())
 		}
 	}

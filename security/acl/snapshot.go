@@ -74,7 +74,7 @@ func (s *Snapshot) replace(p Pattern, entries []Entry) {
 		s.rules = s.rules.without(p)
 		s.countPrefix(p, -1)
 	} else {
-		s.rules = s.rules.with(p, newRules(entries))
+		s.rules = s.rules.with(p, newRules(entries, &s.policy))
 	}
 	if len(old) == 0 {
 		s.countPrefix(p, 1)

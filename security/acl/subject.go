@@ -10,7 +10,7 @@ import "github.com/gracchus-mq/gracchus/security"
 type Subject struct {
 	snapshot     *Snapshot
 	principal    security.Principal
-	origin       origin
+	host         string
 	unrestricted bool
 }
 
@@ -22,11 +22,7 @@ var Unrestricted = Subject{unrestricted: true}
 //
 // For reports, host can also be Any or a network. It then stands for those of its clients that no narrower ACL names.
 func (s *Snapshot) Subject(principal security.Principal, host string) Subject {
-	from := origin{host: host}
-	if !s.policy.IgnoreNetworks {
-		from = originOf(host)
-	}
-	return Subject{snapshot: s, principal: principal, origin: from, unrestricted: s.supers[principal]}
+	return Subject{snapshot: s, principal: principal, host: host, unrestricted: s.supers[principal]}
 }
 
 // Unrestricted reports whether the subject may do everything.
@@ -73,7 +69,7 @@ func (s Subject) evaluate(t ResourceType, name string) (allowed Operations, isUn
 	hasACL := false
 	s.snapshot.matching(t, name, func(r *rules) {
 		hasACL = true
-		e.add(r.effectOn(s.principal, &s.origin))
+		e.add(r.effectOn(s.principal, s.host))
 	})
 	return e.allowed.implied() &^ e.denied, !hasACL
 }
@@ -142,7 +138,7 @@ func (s Subject) denies(o Operation, p Pattern) bool { return s.effectOf(p).deni
 // effectOf returns what the ACLs of one pattern say about the subject.
 func (s Subject) effectOf(p Pattern) effect {
 	if r := s.snapshot.rules.get(p); r != nil {
-		return r.effectOn(s.principal, &s.origin)
+		return r.effectOn(s.principal, s.host)
 	}
 	return effect{}
 }
