@@ -5,8 +5,10 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
 // useOpenCluster starts two brokers with allow.everyone.if.no.acl.found. They log in to each other as "broker", and the
@@ -136,5 +138,20 @@ func TestWarningsForUsersAndQuotas(t *testing.T) {
 		run(t, "quotas: [{user: 'User:alice', config: {producer_byte_rate: 0}}]", "apply", "-").tells(t, 0, warnings...)
 		succeedLine(t, "", "config alter user User:alice --add-config producer_byte_rate=0").tells(t, 0, warnings...)
 		succeedLine(t, "", "config alter user alice --delete-config producer_bytes_rate").tells(t, 0, `has no quota "producer_bytes_rate"`)
+	})
+}
+
+// An earlier release or Kafka 3.9 has stored the ACL.
+func TestDoctorFindsMalformedNetwork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := useBroker(t, "authorizer.class.name="+aclAuthorizer)
+		stored := acl.DenyAllWrites("orders")
+		stored.Host = "10.0.0.0/33"
+		if err := c.Nodes[0].Broker().Parts().ACLs.Create(t.Context(), []acl.Binding{stored})[0]; err != nil {
+			t.Fatal(err)
+		}
+		wantParts(t, doctorFinds(t, diagnose.CheckMalformedNetworkACLs)[0].Affected[0], "10.0.0.0/33")
+		succeedLine(t, "", "acl remove --deny-principal User:* --deny-host 10.0.0.0/33 --topic orders")
+		expect(t, "", "", "acl", "list")
 	})
 }

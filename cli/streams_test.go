@@ -133,6 +133,9 @@ func TestStreamsGroup(t *testing.T) {
 		applyFile(t, "queues: {app: {topics: [words]}}", exit.Failed, "group app exists, and is not a queue")
 
 		leave(t, cl, a, b)
+		earliest := succeedLine(t, "", "group reset-offsets app --topic words --to-earliest --execute --json").out
+		succeedLine(t, earliest, "group reset-offsets app --from-file - --execute").tells(t, 0, "streams group app keeps its state")
+		expect(t, earliest, "", strings.Fields("group reset-offsets app --topic words --to-earliest --json")...)
 		succeedLine(t, "", "group reset-offsets app --all-topics --to-latest --execute").tells(t, 0, "streams group app keeps its state")
 		expect(t, "app\tEmpty\tstreams\t0\n", "", "group", "list", "--type", "streams", "--lag")
 		succeedLine(t, "", "group delete app").tells(t, 0, "run: gracchus topic delete app-changelog app-repartition\n")

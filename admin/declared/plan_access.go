@@ -90,7 +90,7 @@ func (c *Cluster) readACLs(ctx context.Context, client *kgo.Client, f *File) (er
 		return err
 	}
 	d := diffACLs(f, c.acls)
-	change := admin.ACLChange{Remove: d.removed}
+	change := admin.ACLChange{Present: c.acls, Remove: d.removed}
 	for _, r := range d.added {
 		change.Add = append(change.Add, r.ACL)
 	}
