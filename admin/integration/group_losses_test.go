@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 )
 
@@ -144,6 +145,9 @@ func TestRetentionOvertakesGroups(t *testing.T) {
 		c.expectFindings("Group behind has skipped up to 8 unread records of topic orders")
 		simulator.Scrape(t, c.Nodes[0].Broker()).Expect(t, `gracchus_consumergroup_skipped_records{consumergroup="behind",topic="orders"} 8`)
 
+		hidden := admin.Reports[report.SkipList](t.Context(), c.connect("guest"), []int32{1}, report.Query{Kind: report.Skips})[0]
+		expect(t, "[] <nil>", hidden.Report.Skips, hidden.Err)
+
 		simulator.DeleteTopic(t, c.client, "orders")
 		simulator.CreateTopic(t, c.client, "orders", 1, nil)
 		c.setOffsets(consumerGroup("behind"), "orders", 0)
@@ -207,6 +211,24 @@ func TestLossesWithoutALeaderAreUnknown(t *testing.T) {
 		c.consume("behind", "orders", 3, kgo.AdjustFetchOffsetsFn(atStart))
 		time.Sleep(afterChecks)
 		c.expectLosses("behind orders 0 5")
+	})
+}
+
+func TestLocalRetentionIsNoLoss(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, simulator.Property("gracchus.remote.url", "file:///remote"), simulator.Property("gracchus.remote.upload.ms", "1000"),
+			simulator.Property("rlmm.config.remote.log.metadata.topic.num.partitions", "1"),
+			simulator.Property("log.retention.check.interval.ms", "5000"))
+		must(t, c.Nodes[0].Disk.MkdirAll("/remote", 0o755))
+		simulator.CreateTopic(t, c.client, "tiered", 1, map[string]string{"remote.storage.enable": "true", "local.retention.ms": "1000"})
+		c.produce("tiered", 0, 10)
+		c.setOffsets(consumerGroup("behind"), "tiered", 2)
+		time.Sleep(2 * time.Minute)
+		local, err := admin.ListOffsets(t.Context(), c.client, map[string][]int32{"tiered": {0}}, admin.EarliestLocal, admin.ReadUncommitted)
+		expect(t, "map[tiered:map[0:10]] <nil>", local, err)
+		c.expectFindings()
+		c.expectLosses()
 	})
 }
 

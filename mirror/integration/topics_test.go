@@ -86,6 +86,22 @@ func TestMirrorKeepsRecordsByItsOwnRetention(t *testing.T) {
 	})
 }
 
+func TestGroupLosesNothingInACopy(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		source.write("a", "b", "c")
+		source.commitFor("readers", 0)
+		target.follow(source)
+		source.must(source.trim(3))
+		time.Sleep(time.Minute)
+		target.expectOffsets(map[string]int64{"readers": 0})
+		target.expect(mirrorstatus.Following, 3, 3)
+		inSource, inCopy := source.broker.Parts().GroupLosses.Losses(), target.broker.Parts().GroupLosses.Losses()
+		if len(inSource) != 1 || len(inCopy) != 0 {
+			t.Errorf("the source has the losses %v, and the copy %v; want one only in the source", inSource, inCopy)
+		}
+	})
+}
+
 func TestMirrorDeletesRecordsByItsOwnRetention(t *testing.T) {
 	withSites(t, nil, func(t *testing.T, source, target *site) {
 		source.write("a")
