@@ -45,8 +45,14 @@ func (c ConfigChange) Review(s ConfigState) Review {
 			r.Warnings = append(r.Warnings, brokerRisks(name)...)
 		}
 	}
+	if c.changesRules() {
+		r.Warnings = append(r.Warnings, c.ruleRisks(s)...)
+	}
 	// Each warning so far makes the change dangerous. The notes that follow do not.
 	r.Dangerous = len(r.Warnings) > 0
+	if len(c.Set) > 0 {
+		r.Warnings = append(r.Warnings, s.Rules.Warnings()...)
+	}
 	if c.Resource.Type == kmsg.ConfigResourceTypeTopic {
 		r.Warnings = append(r.Warnings, c.topicNotes(s)...)
 	}

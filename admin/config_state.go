@@ -19,6 +19,7 @@ type ConfigState struct {
 	Err        error           // says why there are no values
 	Replicas   int             // of a topic; 0 if that is not known
 	OnReplicas ReplicaSettings // of a topic or of all brokers; needed only if [ConfigChange.CouldDeleteRecords]
+	Rules      RuleFacts       // only for a change of the rules for topics
 }
 
 // State reads what the review of a change needs. If it fails, the returned state carries the error too, and can still be
@@ -31,12 +32,20 @@ func (c ConfigChange) State(ctx context.Context, client *kgo.Client) (ConfigStat
 		}
 		return states[c.Resource.Name], nil
 	}
-	from, err := c.Resource.Broker(ctx, client)
+	var state ConfigState
+	if c.changesRules() {
+		state.Rules, state.Err = ReadRuleFacts(ctx, client)
+		if state.Err != nil {
+			return state, state.Err
+		}
+	}
+	from, err := c.Broker(ctx, client, state)
 	if err != nil {
 		return ConfigState{Err: err}, err
 	}
 	found, err := DescribeWithDefaults(ctx, from, c.Resource.Type, []string{c.Resource.Name})
-	state := ConfigState{Values: found[c.Resource.Name], Err: err}
+	state.Values = found[c.Resource.Name]
+	state.Err = err
 	if err == nil && c.Resource.isAllBrokers() && c.CouldDeleteRecords(state.Values) {
 		state.OnReplicas, _ = readEachBroker(ctx, client, from) // after an error, the review says that it lacks the present value
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/config/ruleconfig"
 	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
@@ -62,7 +63,8 @@ func listenerNames(listeners string) (names []string) {
 func (c ConfigChange) MisspeltNames(ctx context.Context, client *kgo.Client) (warnings []string) {
 	var doubtful, newListeners []string
 	for _, p := range c.Set {
-		if diagnose.MayBeMisspelt(p.Name) { // false for a name of Kafka that this release knows
+		// Brokers know the name of a rule's setting only once they have read it. The review says if they know no rules at all.
+		if diagnose.MayBeMisspelt(p.Name) && !ruleconfig.IsSetting(p.Name) {
 			doubtful = append(doubtful, p.Name)
 		}
 		if p.Name == "listeners" {

@@ -11,6 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/config/ruleconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
@@ -34,7 +35,8 @@ func ParseValue(name, value string) (string, error) {
 		return value, nil
 	}
 	items := []string{value}
-	if groupconfig.IsList(name) || name == relayconfig.CheckBackoffMS { // these settings take a list
+	listsAllowed := ruleconfig.IsSetting(name) && strings.HasSuffix(name, "."+ruleconfig.Values)
+	if groupconfig.IsList(name) || name == relayconfig.CheckBackoffMS || listsAllowed { // these settings take a list
 		items = strings.Split(value, ",")
 	}
 	for i, item := range items {
@@ -108,6 +110,9 @@ func parseMilliseconds(written string) (int64, bool) {
 // unitOf returns the unit of a setting. It returns nil for an unknown setting, because a plugin may read its own settings
 // differently.
 func unitOf(name string) *unit {
+	if bounded := boundedSetting(name); bounded != "" {
+		return unitOf(bounded)
+	}
 	known := config.IsTopicConfig(name) || config.IsBrokerConfig(name) || groupconfig.IsSetting(name)
 	switch {
 	case slices.Contains(diagnose.ThrottleRates, name):
@@ -127,4 +132,15 @@ func unitOf(name string) *unit {
 		return byteRate
 	}
 	return nil
+}
+
+// boundedSetting returns the topic setting that a setting of a rule for topics limits, or "".
+func boundedSetting(name string) string {
+	_, key := ruleconfig.Split(name)
+	bound, isOfSetting := strings.CutPrefix(key, ruleconfig.ConfigPrefix)
+	dot := strings.LastIndexByte(bound, '.')
+	if !ruleconfig.IsSetting(name) || !isOfSetting || dot < 0 {
+		return ""
+	}
+	return bound[:dot]
 }

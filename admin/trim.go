@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -37,7 +38,10 @@ type Trim struct {
 	Offset *int64
 	At     *time.Time
 
-	leaders kadm.PartitionDetails // the partitions with their leaders; Plan sets it
+	// Plan sets these.
+	client   *kgo.Client
+	leaders  kadm.PartitionDetails // the partitions with their leaders
+	settings ConfigValues          // empty if the user may not see them
 }
 
 // Plan returns the new start of each partition. It fails if one of them cannot be trimmed.
@@ -88,7 +92,7 @@ func (t *Trim) Plan(ctx context.Context, cl *kgo.Client) (plan []TrimmedPartitio
 	return plan, nil
 }
 
-// prepare sets t.leaders, and completes t.Partitions. It refuses topics whose records the brokers would not delete.
+// prepare sets the unexported fields, and completes t.Partitions. It refuses topics whose records the brokers would not delete.
 func (t *Trim) prepare(ctx context.Context, cl *kgo.Client) error {
 	topics, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx, t.Topic)
 	found := topics[t.Topic]
@@ -112,6 +116,8 @@ func (t *Trim) prepare(ctx context.Context, cl *kgo.Client) error {
 		}
 	}
 	settings, _ := TopicResource(t.Topic).Describe(ctx, cl) // if the user may not see them, the brokers refuse later
+	t.client = cl
+	t.settings = settings
 	if policy, known := settings["cleanup.policy"]; known && !strings.Contains(policy.Text(), "delete") {
 		return fmt.Errorf("topic %s has cleanup.policy=%s, and records can be deleted only with delete or compact,delete; "+
 			"see gracchus config alter topic", t.Topic, policy.Text())
@@ -134,6 +140,7 @@ func (t *Trim) Execute(ctx context.Context, client *kadm.Client, plan []TrimmedP
 		}
 	}
 	deleted, requestErr := client.DeleteRecords(ctx, offsets)
+	policyReason := sync.OnceValue(func() string { return t.policyReason(ctx) })
 	for i := range plan {
 		p := &plan[i]
 		r, responded := deleted.Lookup(p.Topic, p.Partition)
@@ -144,7 +151,9 @@ func (t *Trim) Execute(ctx context.Context, client *kadm.Client, plan []TrimmedP
 			}
 		}
 		p.Trimmed = r.Err == nil
-		if !p.Trimmed {
+		if errors.Is(r.Err, kerr.PolicyViolation) {
+			failed = append(failed, explain.For(r.Err, policyReason(), "topic %s", p.Topic))
+		} else if !p.Trimmed {
 			failed = append(failed, explain.For(r.Err, "", "partition %d of topic %s", p.Partition, p.Topic))
 		}
 	}

@@ -54,6 +54,9 @@ func checkSupportedWithFeatures(name, value string, inUse features) error {
 	if p.kind == kindPassword {
 		value = hidden
 	}
+	if name == "create.topic.policy.class.name" || name == "alter.config.policy.class.name" {
+		return notSupported(name, value, "replace it by rules for topics (docs/reference/topic-rules.md), and remove it")
+	}
 	defaultValue := p.value
 	if defaultValue == null || defaultValue == "" || p.kind == kindClass { // there is no default to suggest instead
 		return notSupported(name, value, "remove it")

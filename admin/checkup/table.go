@@ -29,6 +29,7 @@ var table = [][]check{
 		{what: "the certificates that brokers show", run: (*examination).checkCertificates},
 		{what: "partitions and replicas", run: (*examination).checkPartitions},
 		{what: "the brokers' settings and mirrors", needs: aBroker | zooKeeper, run: (*examination).checkSettings},
+		{what: "rules for topics", needs: aBroker, run: (*examination).checkRules},
 		{what: "relay topics", needs: aBroker | zooKeeper, run: (*examination).checkRelays},
 		{what: "tiered storage", needs: aBroker | zooKeeper, run: (*examination).checkTiering},
 		{what: "queues", needs: aBroker | zooKeeper, run: (*examination).checkQueues},

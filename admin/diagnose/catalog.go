@@ -19,7 +19,7 @@ func (c *Check) UnmarshalText(id []byte) error {
 // catalog has all checks. scripts/reference generates docs/reference/doctor.md from it, so its texts are Markdown.
 // To add a check, add it to a section in one of the files catalog_*.go, and report it from this package.
 var catalog = []*section{
-	connectionChecks, partitionChecks, brokerChecks, groupChecks, queueChecks, relayChecks, tieredChecks,
+	connectionChecks, partitionChecks, brokerChecks, ruleChecks, groupChecks, queueChecks, relayChecks, tieredChecks,
 	mirrorChecks, restoreChecks, migrationChecks, returnChecks,
 }
 

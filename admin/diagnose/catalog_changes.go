@@ -81,7 +81,7 @@ var (
 		"When all brokers run Kafka 3.9, set it to 3.9, and restart them one after the other.")
 	CheckRefusedSetting = migrationChecks.add("refused-setting", onlyFailure,
 		"Gracchus does not start with a setting in a file, of a running broker, or in ZooKeeper.",
-		"Change the setting, or keep Kafka if you need it.")
+		"Change the setting, or keep Kafka if you need it. Replace a policy class [by rules](migration.md#policy-classes).")
 	CheckRefusedTopicSetting = migrationChecks.add("refused-topic-setting", onlyFailure,
 		"Gracchus does not support a setting of a topic. Or topics are tiered, and a file leaves tiered storage off.",
 		"Change the topic's setting, or keep Kafka if you need it. For tiered topics, give the file the store's settings.")
@@ -120,6 +120,9 @@ var (
 	CheckNetworkACLsLost = returnChecks.add("network-acls-lost", onlyFailure,
 		"ACLs name networks. On Kafka 3.9 such a Deny stops nobody, and such an Allow lets nobody in.",
 		"Replace them by ACLs for single addresses, or by a firewall.")
+	CheckRulesBeforeKafka = returnChecks.add("topic-rules", onlyWarning,
+		"The cluster has [rules for topics](topic-rules.md). Kafka keeps them, but enforces none.",
+		"Give the Kafka brokers a policy class, and guard the topics with ACLs or `delete.topic.enable=false`.")
 	CheckConsumerProtocol = returnChecks.add("consumer-protocol", onlyFailure,
 		"Groups have members that use the consumer protocol. Kafka 3.9 keeps the offsets, but refuses the members.",
 		"Restart the consumers with `group.protocol=classic`, one after the other.")

@@ -165,6 +165,21 @@ var (
 		"Make ZooKeeper require authentication, or set `zookeeper.set.acl=true` and run `gracchus protect-znodes`.")
 )
 
+// Rules for topics.
+var (
+	ruleChecks = &section{title: "Rules for topics"}
+
+	CheckRuleViolation = ruleChecks.add("rule-violation", onlyWarning,
+		"Existing topics break a bound of [a rule](topic-rules.md). The check uses the defaults of one broker.",
+		"Change the topics, or name them in the rule's `except`.")
+	CheckUnenforcedRules = ruleChecks.add("unenforced-rules", onlyWarning,
+		"The cluster has rules, and a running broker knows none, as with Kafka.",
+		"Run a current release of Gracchus on that broker, and rely on ACLs until then.")
+	CheckBrokenRule = ruleChecks.add("broken-rule", onlyWarning,
+		"A stored rule has a mistake, so it refuses all changes of its topics. `check-migration` reports it too.",
+		"Correct or remove it with `gracchus config alter broker --default`.")
+)
+
 // Consumer groups and transactions.
 var (
 	groupChecks = &section{title: "Consumer groups and transactions"}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
 // Migration has the facts about a Kafka cluster that matter before its brokers are replaced by Gracchus.
@@ -28,6 +30,17 @@ type Migration struct {
 
 // Finding is something that was found in one place: a file, a broker or a topic.
 type Finding struct{ Text, Where string }
+
+// isPolicyClass reports whether a refusal, which begins with the name of its setting, is about a class that rules for topics replace.
+func (f Finding) isPolicyClass() bool {
+	setting, _, _ := strings.Cut(f.Text, ":")
+	return setting == "create.topic.policy.class.name" || setting == "alter.config.policy.class.name"
+}
+
+const replacePolicyClass = "Write what the class checks as rules, and set them now, for example: " + alterRules +
+	" --add-config 'gracchus.topic.rule.all.topics=.*,gracchus.topic.rule.all.replicas.min=3'. " +
+	"Keep the class on each Kafka broker, and remove it from a broker's file when Gracchus takes over there: " +
+	"Kafka then enforces the class, and Gracchus the rules. See docs/reference/migration.md#policy-classes."
 
 const upgradeFirst = "Upgrade all brokers to Kafka 3.9 first, with the present release as inter.broker.protocol.version. " +
 	"Then set it to 3.9 on each, and restart them one after the other."
@@ -83,7 +96,10 @@ func (m *Migration) Problems() []Problem {
 			return Problem{Level: Failure, Check: check, What: fmt.Sprintf(what, text), Do: do}
 		})...)
 	}
-	addFailures(CheckRefusedSetting, m.Refused,
+	addFailures(CheckRefusedSetting, lists.Filter(m.Refused, Finding.isPolicyClass),
+		"Gracchus does not start with this setting: %s.",
+		replacePolicyClass)
+	addFailures(CheckRefusedSetting, lists.WithoutFunc(m.Refused, Finding.isPolicyClass),
 		"Gracchus does not start with this setting: %s.",
 		"Change the setting, or keep Kafka if you need it.")
 	addFailures(CheckLogDirectory, m.Directories,

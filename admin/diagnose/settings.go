@@ -8,6 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/config/ruleconfig"
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
 )
 
@@ -65,6 +66,10 @@ func UnknownSettings(names SettingNames) (problems []Problem) {
 		if meant != "" {
 			do = fmt.Sprintf("Set %s instead, and remove the wrong name with --delete-config of gracchus config alter broker.", meant)
 		}
+		if ruleconfig.IsMisspelt(name) {
+			do = fmt.Sprintf("The settings of rules for topics are %s and %s; remove this one with --delete-config of %s.",
+				ruleconfig.Setting("NAME", "KEY"), ruleconfig.NamePattern, alterRules)
+		}
 		problems = append(problems, Problem{Level: Warning, Check: CheckUnknownSetting, What: what, Do: do})
 	}
 	return problems
@@ -74,6 +79,9 @@ func UnknownSettings(names SettingNames) (problems []Problem) {
 func (n SettingNames) checkName(name string) (meant string, isMistake bool) {
 	if listener, rest, ok := cutListener(name); ok {
 		return n.checkListenerName(listener, rest)
+	}
+	if ruleconfig.IsMisspelt(name) {
+		return "", true
 	}
 	if n.accepts(name) {
 		return "", false

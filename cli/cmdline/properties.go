@@ -9,6 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/config/ruleconfig"
 )
 
 // nextProperty matches a comma that is followed by "name=".
@@ -51,7 +52,7 @@ func ParseProperties(flag string, texts []string) (all []admin.Property, err err
 			if !found || name == "" {
 				return nil, exit.Usagef("--%s %q is not accepted; it takes name=value", flag, one)
 			}
-			if strings.HasPrefix(value, "[") && strings.HasSuffix(value, "]") {
+			if isInBrackets(name, value) {
 				value = value[1 : len(value)-1]
 			}
 			if admin.HasProperty(all, name) {
@@ -62,6 +63,18 @@ func ParseProperties(flag string, texts []string) (all []admin.Property, err err
 		}
 	}
 	return all, nil
+}
+
+// isInBrackets reports whether brackets enclose a value without belonging to it. The pattern of a rule for topics may begin and end
+// with brackets of its own, as [a-z]+[0-9] does.
+func isInBrackets(name, value string) bool {
+	if !strings.HasPrefix(value, "[") || !strings.HasSuffix(value, "]") {
+		return false
+	}
+	inner := value[1 : len(value)-1]
+	beforeClosing, _, closesEarly := strings.Cut(inner, "]")
+	beginsWithClass := closesEarly && !strings.Contains(beforeClosing, "[")
+	return !ruleconfig.IsSetting(name) || !beginsWithClass
 }
 
 // CheckChange returns an error if a property is both set and deleted.

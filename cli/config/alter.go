@@ -24,9 +24,9 @@ clients or addresses without a quota of their own.
 
 Times and sizes may have units, as in retention.ms=7d and retention.bytes=10GiB.
 
-The command acts at once. It warns of a change that can delete records or lock clients
-out, and of the deletion of a value that was not set. Brokers store a setting that they
-do not know, so it also warns of a name that looks misspelt.
+The command acts at once. It warns of a change that can delete records, end a rule's
+protection or lock clients out, and of the deletion of a value that was not set. Brokers
+store a setting that they do not know, so it also warns of a name that looks misspelt.
 
 For broker-logger, --add-config sets the level of a logger: TRACE, DEBUG, INFO, WARN,
 ERROR or FATAL. With --delete-config it has the level of the logger "root" again. Levels
@@ -43,6 +43,7 @@ Passwords of users are not here but in "gracchus user".`,
   gracchus config alter topic orders --add-config cleanup.policy=compact,delete
   gracchus config alter topic orders.in --add-config 'gracchus.relay.route.eu=order.*.eu | region:eu'
   gracchus config alter broker --default --add-config log.cleaner.threads=2
+  gracchus config alter broker --default --add-config 'gracchus.topic.rule.keep.topics=orders-.*,gracchus.topic.rule.keep.protect=true'
   gracchus config alter broker-logger 1 --add-config kafka.request.logger=DEBUG
   gracchus config alter user alice client app --add-config producer_byte_rate=1MiB`,
 		Args:              cmdline.AtLeast(1, "a kind and a name, such as: topic orders"),

@@ -48,7 +48,10 @@ func alterConfigs(ctx context.Context, cl connect.Cluster, r admin.Resource, wri
 	}
 	change := admin.ConfigChange{Resource: r, Set: set, Remove: remove}
 	state := change.StateForWarnings(ctx, cl.Client.Client) // the settings before the change, from which the warnings are made
-	broker, err := r.Broker(ctx, cl.Client.Client)          // a broker that can change this resource
+	if err := change.CheckRules(state); err != nil {
+		return outcome{}, err
+	}
+	broker, err := change.Broker(ctx, cl.Client.Client, state)
 	if err != nil {
 		return outcome{}, err
 	}

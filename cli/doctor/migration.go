@@ -11,6 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cluster/topicrules"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -149,5 +150,18 @@ func (m *migration) examineDynamic() {
 			return
 		}
 		m.facts.Refused = appendFindings(m.facts.Refused, where, config.CheckBrokerValues(values)...)
+		if zkmeta.EntityTypePath(zkmeta.BrokerEntities)+"/"+name == anyBroker.Path() {
+			m.examineRules(topicrules.Parse(values))
+		}
 	})
+}
+
+// examineRules looks at the rules for topics. Kafka stores them unchecked, and hides them, so only ZooKeeper shows them.
+func (m *migration) examineRules(rules *topicrules.Set) {
+	switch {
+	case m.cfg.ToKafka:
+		m.Problems = append(m.Problems, diagnose.RulesBeforeKafka(rules)...)
+	case !rules.IsEmpty():
+		m.add(diagnose.BrokenRules(rules), "The rules for topics have no mistake. Each broker of Gracchus enforces them from its start.")
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
@@ -37,7 +38,12 @@ func consumeNamed(c *call, properties map[string]string, consume consumeFunc) er
 			if err != nil {
 				return err
 			}
-			return explain.Each(resp.Topics, func(t topic) error { return explain.Code(t.ErrorCode, nil, "topic %s", nameOf(t)) })
+			return explain.Each(resp.Topics, func(t topic) error {
+				if t.ErrorCode == kerr.PolicyViolation.Code {
+					return admin.RefusedCreation(ctx, cl.Client.Client, nameOf(t))
+				}
+				return explain.Code(t.ErrorCode, nil, "topic %s", nameOf(t))
+			})
 		})
 		if err == nil {
 			return consume(ctx, c.values["topic"])

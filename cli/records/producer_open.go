@@ -161,6 +161,9 @@ func (p *producer) requestCreation(ctx context.Context, cl connect.Cluster, miss
 			return nil, exit.Errorf(exit.NotFound, "there is no topic %s, and its name collides with that of another topic; "+
 				"gracchus topic create %s says which one", p.topic, p.topic)
 		}
+		if len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == kerr.PolicyViolation.Code {
+			return nil, admin.RefusedCreation(ctx, cl.Client.Client, p.topic)
+		}
 		topics, err := cl.Admin.ListTopics(ctx, p.topic)
 		if err != nil {
 			return nil, err

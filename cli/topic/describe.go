@@ -34,6 +34,7 @@ type Described struct {
 
 	InheritedConfig map[string]string       `json:"inheritedConfig,omitempty"` // what is set for all brokers or one, and not in a file
 	Tiered          *diagnose.TierRetention `json:"tiered,omitempty"`
+	ProtectedBy     string                  `json:"protectedBy,omitempty"` // a rule for topics; also "" if the user may not read the rules
 }
 
 type describedPartition struct {
@@ -71,8 +72,9 @@ For tiered topics it adds the first offset on the leader's disk, the last offset
 store, the local and the remote size, the size of the rolled segments that are not copied yet,
 and a state. They are a second table on a terminal, and further columns in a pipe.
 
-On a terminal it also shows what is configured for each topic, and what the topic inherits
-from "gracchus config alter broker". See also "gracchus config describe topic TOPIC --all".`,
+On a terminal it also shows what is configured for each topic, what the topic inherits
+from "gracchus config alter broker", and which rule protects it, if you may read the rules.
+See also "gracchus config describe topic TOPIC --all".`,
 		Example: `  gracchus topic describe orders
   gracchus topic describe --under-replicated-partitions
   gracchus topic describe orders --json | jq '.[0].partitions | map(.endOffset - .startOffset) | add'`,
@@ -142,6 +144,9 @@ func printTopics(cmd *cobra.Command, topics []Described) error {
 	for _, t := range topics {
 		printSettings(out, t.Name+" has the configuration", t.Config)
 		printSettings(out, t.Name+" inherits from the brokers", t.InheritedConfig)
+		if t.ProtectedBy != "" {
+			fmt.Fprintln(out, output.Printable(t.Name+" is protected by the rule "+t.ProtectedBy))
+		}
 	}
 	return nil
 }
@@ -181,6 +186,7 @@ func describeTopics(ctx context.Context, cl connect.Cluster, names []string) ([]
 	waits := admin.WaitsOfTopics(ctx, cl.Client.Client, names...)  // the partitions that serve nobody; see describedPartition.Wait
 	logs := waits.ListLogs(ctx, cl.Client.Client, found, known...) // the start and end offsets; it skips the waiting partitions
 	settings, _ := admin.DescribeConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, known)
+	rules := admin.RulesForWarnings(ctx, cl.Client.Client)
 	for _, name := range known {
 		t := found[name]
 		d := Described{
@@ -190,6 +196,9 @@ func describeTopics(ctx context.Context, cl connect.Cluster, names []string) ([]
 			Config:            map[string]string{},
 			InheritedConfig:   map[string]string{},
 			Partitions:        []describedPartition{},
+		}
+		if rule := rules.Protector(name); rule != nil {
+			d.ProtectedBy = rule.Name
 		}
 		if t.ID != (kadm.TopicID{}) {
 			d.ID = base64.RawURLEncoding.EncodeToString(t.ID[:])

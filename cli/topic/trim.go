@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -67,10 +69,9 @@ Times are ` + timetext.TimeHelp + `.`,
 					output.Warn(cmd.ErrOrStderr(), warning)
 				}
 				if execute {
-					if failed := t.Execute(ctx, cl.Admin, plan); len(failed) > 0 {
-						err = fmt.Errorf("%d of %s failed, and you can repeat the command: %w",
-							len(failed), text.Count(len(plan), "partition"), failed[0])
-					}
+					err = trimError(t.Execute(ctx, cl.Admin, plan), len(plan))
+				} else if refusal := t.CheckRules(ctx); refusal != nil {
+					return explain.For(refusal, refusal.Error(), "topic %s", t.Topic)
 				}
 				// Print the result even after a failure, because it shows which partitions were trimmed.
 				printErr := cmdline.PrintResult(cmd, plan, func() error { return printTrim(cmd, plan, execute) })
@@ -86,6 +87,17 @@ Times are ` + timetext.TimeHelp + `.`,
 	flags.BoolVar(&execute, "execute", false, "delete the records")
 	cmdline.OneOf(trim, "to-offset", "to-datetime", "empty")
 	return trim
+}
+
+// trimError sums up the errors of the partitions that have failed.
+func trimError(failed []error, partitions int) error {
+	switch {
+	case len(failed) == 0:
+		return nil
+	case errors.Is(failed[0], kerr.PolicyViolation): // a repetition would not help
+		return failed[0]
+	}
+	return fmt.Errorf("%d of %s failed, and you can repeat the command: %w", len(failed), text.Count(partitions, "partition"), failed[0])
 }
 
 // printTrim prints what would be deleted. If executed is true, it prints only the partitions that were really trimmed.
