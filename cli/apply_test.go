@@ -236,7 +236,7 @@ func TestApplyRefuses(t *testing.T) {
 			expect(t, before, "", "apply", "--export")
 		}
 		applyFile(t, "topics: {a: {partitions: 1}}", exit.Differs, "cannot get fewer", "--check")
-		applyFile(t, "a: 1\n\"\\e\": 2", exit.Usage, "quotas\ngracchus: stdin:2: the file has no key \"\\x1b\"")
+		applyFile(t, "a: 1\n\"\\e\": 2", exit.Usage, "topicNamePattern\ngracchus: stdin:2: the file has no key \"\\x1b\"")
 		refused(t, exit.NotFound, "there is no file", "apply", "missing.yaml")
 		refused(t, exit.Usage, "--export takes no file", "apply", "--export", "--execute")
 		refused(t, exit.Usage, "cannot be combined", "apply", "-", "--check", "--execute")

@@ -35,11 +35,18 @@ type Cluster struct {
 
 	authorizer admin.Authorizer // empty unless the file changes ACLs
 
+	// These are empty unless the file has rules for topics. An export has only the first two.
+	rules            admin.Rules
+	hiddenRules      error // why the rules could not be read
+	ruleFacts        admin.RuleFacts
+	ruleBroker       int32 // a broker that enforces rules
+	creationDefaults creationDefaults
+
 	topicDefaults admin.TopicDefaults // empty unless the file has a new topic
 	visibleQueues []queues.Queue      // empty unless the file changes where dead letters go; probeQueues fills it
 }
 
-// Read reads the topics, queues, ACLs and quotas that a file mentions. The user needs no permissions on anything else.
+// Read reads the topics, queues, ACLs, quotas and rules that a file mentions. The user needs no permissions on anything else.
 func Read(ctx context.Context, client *kgo.Client, f *File) (c *Cluster, err error) {
 	c = &Cluster{}
 	if names := f.mentionedTopics(); len(names) > 0 {
@@ -49,6 +56,11 @@ func Read(ctx context.Context, client *kgo.Client, f *File) (c *Cluster, err err
 		}
 		c.readTopicDefaults(ctx, client, names)
 		c.readStreamsWarnings(ctx, client, f)
+	}
+	if len(f.rules) > 0 {
+		if err := c.readRules(ctx, client); err != nil {
+			return c, fmt.Errorf("cannot read the rules for topics: %w", err)
+		}
 	}
 	c.queues, err = readQueues(ctx, client, slices.Sorted(maps.Keys(f.queues)))
 	if err != nil {
@@ -110,7 +122,10 @@ func ReadAll(ctx context.Context, client *kgo.Client) (c *Cluster, err error) {
 		return nil, err
 	}
 	c.quotas, err = admin.FindQuotas(ctx, client)
-	return c, err
+	if err != nil {
+		return nil, err
+	}
+	return c, c.readRulesForExport(ctx, client)
 }
 
 // listGroups returns all groups. It fails if a partition of __consumer_offsets has no leader, because no broker would list

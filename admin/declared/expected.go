@@ -81,6 +81,9 @@ func (e *Expected) Add(s Step) {
 		}
 		e.checks = append(e.checks, settingsCheck(kmsg.ConfigResourceTypeGroupConfig, settings))
 	}
+	if len(s.Rules) > 0 {
+		e.checks = append(e.checks, rulesCheck(RuleSettings(s.Rules)))
+	}
 	if len(s.Quotas) > 0 {
 		e.checks = append(e.checks, quotasCheck(s.Quotas))
 	}

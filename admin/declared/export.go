@@ -23,6 +23,10 @@ import (
 // In the file, a queue is a share group, and a relay topic is a topic that passes its records on to other topics.
 func Export(ctx context.Context, c *Cluster) (data []byte, warnings []string, err error) {
 	e := exporter{partWriter: newPartWriter(ctx)}
+	if c.rules.Set != nil {
+		e.addRules(c)
+		e.warnOfViolations(c)
+	}
 	e.addTopics("topics", c, presentTopic.isOrdinary)
 	for name, q := range sorted(c.queues) {
 		if q.kind == admin.ShareGroup {

@@ -1,11 +1,11 @@
 // Package declared compares a cluster with a file that declares its topics, queues, relay topics, ACLs and quotas,
-// and the settings of its streams groups. A queue is a share group, and a relay topic is a topic whose records the brokers copy
-// to other topics. docs/reference/apply.md describes the file.
+// its rules for topics, and the settings of its streams groups. A queue is a share group, and a relay topic is a topic whose records
+// the brokers copy to other topics. docs/reference/apply.md describes the file.
 //
 // [Parse] reads the file, and [Read] asks the cluster. [NewPlan] and [Export] work only on what Parse and Read have returned.
 // The package changes nothing: cli/apply carries out a plan.
 //
-// A file owns what it names: all settings of a topic or a queue, all ACLs of a principal, and all quotas of an
+// A file owns what it names: all settings of a topic, a queue or a rule, all ACLs of a principal, and all quotas of an
 // entity. Everything else stays as it is. So each team can have its own file, and no state is stored between runs.
 package declared
 
@@ -34,6 +34,7 @@ type File struct {
 	streams     map[string]map[string]string // the settings of streams groups, by group
 	acls        map[string][]rule            // by principal
 	quotas      map[string]quota             // by the text of the entity
+	rules       map[string]topicRule         // the rules for topics by name, and the name pattern
 }
 
 type topic struct {
@@ -74,6 +75,7 @@ func newFile(name string) *File {
 		streams: map[string]map[string]string{},
 		acls:    map[string][]rule{},
 		quotas:  map[string]quota{},
+		rules:   map[string]topicRule{},
 	}
 }
 

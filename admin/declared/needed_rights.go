@@ -17,7 +17,7 @@ type right struct {
 	isForStartOffsets bool // it is needed to set the start offsets of a queue in a topic that the queue newly reads
 }
 
-// neededRights returns the rights that the author needs for the plan's changes of topics, queues and quotas.
+// neededRights returns the rights that the author needs for the plan's changes of rules, topics, queues and quotas.
 func (p *Plan) neededRights() (rights []right) {
 	need := func(kind acl.ResourceType, name string, operation acl.Operation) {
 		if name != "" { // a queue may have no dead letter topic
@@ -59,7 +59,7 @@ func (p *Plan) neededRights() (rights []right) {
 	for _, s := range p.Streams {
 		need(acl.Group, s.Name, acl.AlterConfigs)
 	}
-	if len(p.Quotas) > 0 {
+	if len(p.Quotas) > 0 || len(p.Rules) > 0 {
 		need(acl.Cluster, acl.ClusterName, acl.AlterConfigs)
 	}
 	return rights

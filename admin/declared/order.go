@@ -19,6 +19,7 @@ import (
 // Step is a set of changes that do not depend on each other. A broker may learn of them in any order, except that it learns
 // all ACLs of one resource pattern at once.
 type Step struct {
+	Rules               []RuleChange // must be sent in one request
 	NewTopics           []NewTopic
 	Settings            []TopicChange // only the settings change
 	Partitions          []TopicChange // only the partitions change
@@ -34,6 +35,9 @@ type Step struct {
 	// FollowsOwnGrants means that the step comes right after the grants that the author needs for the plan. The caller validates
 	// the plan's changes before it takes this step. Without these grants, the brokers would refuse even the validation.
 	FollowsOwnGrants bool
+	// FollowsRules means that the step comes right after a change of the rules for topics. The caller validates the plan's changes
+	// again, because the brokers have judged them by the old rules.
+	FollowsRules bool
 }
 
 // String returns a text such as "create 2 topics".
@@ -44,6 +48,7 @@ func (s Step) String() string {
 			parts = append(parts, verb+" "+text.Count(n, noun))
 		}
 	}
+	add("change", len(s.Rules), "rule")
 	add("create", len(s.NewTopics), "topic")
 	add("change the settings of", len(s.Settings), "topic")
 	add("add partitions to", len(s.Partitions), "topic")
@@ -69,6 +74,12 @@ func (p *Plan) Order(ownGrants []admin.ACL) []Step {
 	access := p.access()
 	acls := access.order(p.AddACLs, p.RemoveACLs, ownGrants)
 	resources := p.resourceSteps()
+	if len(p.Rules) > 0 {
+		if len(resources) > 0 {
+			resources[0].FollowsRules = true
+		}
+		resources = slices.Insert(resources, 0, Step{Rules: p.Rules})
+	}
 	restrictions := slices.Concat(acls.denials, acls.closing)
 	// If the brokers do not report their authorizer's settings, the closing steps rest on the guess that resources are open.
 	closingIsGuess := !access.HasPolicyAndAuthor

@@ -47,7 +47,7 @@ func (f *File) parse(data []byte) error {
 		return err
 	}
 	r := &reader{file: f}
-	sectionKeys := []string{"topics", "queues", "streams", "relays", "acls", "quotas"}
+	sectionKeys := []string{"topics", "queues", "streams", "relays", "acls", "quotas", rulesKey, NamePatternKey}
 	sections := r.fields(root, "the file", sectionKeys...)
 	for _, e := range r.entries(sections["topics"], "topics") {
 		f.topics[e.key.Value] = r.topic(e)
@@ -68,6 +68,7 @@ func (f *File) parse(data []byte) error {
 		f.acls[e.key.Value] = r.rules(e)
 	}
 	r.quotas(sections["quotas"])
+	r.topicRules(sections[rulesKey], sections[NamePatternKey])
 	return errors.Join(r.errs...)
 }
 

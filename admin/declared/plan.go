@@ -12,6 +12,8 @@ import (
 //
 // A queue is a share group. A relay topic is a topic whose records the brokers copy to other topics, its targets.
 type Plan struct {
+	Rules               []RuleChange
+	RuleBroker          int32      // a broker that checks the changes of Rules
 	NewTopics           []NewTopic // each comes after the topics that it needs
 	Topics              []TopicChange
 	Queues              []QueueChange
@@ -70,6 +72,7 @@ func NewPlan(f *File, c *Cluster) *Plan {
 	p := planner{Plan: &Plan{file: f, cluster: c}, repeated: map[warningKey]repetitions{}}
 	p.wanted = p.wantedTopics()
 	p.planTopics()
+	p.planRules()
 	p.reviewRelays()
 	p.planQueues()
 	p.planStreams()
@@ -80,9 +83,10 @@ func NewPlan(f *File, c *Cluster) *Plan {
 	return p.Plan
 }
 
-// Changes counts the topics, groups, entities and ACLs that the plan changes.
+// Changes counts the rules, topics, groups, entities and ACLs that the plan changes.
 func (p *Plan) Changes() int {
-	return len(p.NewTopics) + len(p.Topics) + len(p.Queues) + len(p.Streams) + len(p.Quotas) + len(p.AddACLs) + len(p.RemoveACLs)
+	resources := len(p.NewTopics) + len(p.Topics) + len(p.Queues) + len(p.Streams)
+	return len(p.Rules) + resources + len(p.Quotas) + len(p.AddACLs) + len(p.RemoveACLs)
 }
 
 // Differs reports whether the cluster differs from the file.

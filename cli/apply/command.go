@@ -30,10 +30,10 @@ type options struct{ execute, check, export, allowDataLoss bool }
 func Command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply FILE [--execute | --check] | --export",
-		Short: "Make topics, queues, relay topics, ACLs and quotas as a YAML file says",
-		Long: `Makes topics, queues, relay topics, ACLs and quotas as a YAML file says. It only shows the
-differences, until you add --execute. You can repeat it. If FILE is -, the command reads
-the standard input.
+		Short: "Make topics, queues, relay topics, ACLs, quotas and rules as a YAML file says",
+		Long: `Makes topics, queues, relay topics, ACLs, quotas and rules for topics as a YAML file says. It
+only shows the differences, until you add --execute. You can repeat it. If FILE is -, the
+command reads the standard input.
 
   topics:
     orders: {partitions: 3, config: {retention.ms: 30d}}
@@ -48,6 +48,8 @@ the standard input.
       - {topic: orders.in, allow: [Write]}
   quotas:
     - {user: shop, config: {producer_byte_rate: 1048576}}
+  rules:
+    shop: {topics: 'orders|prices', protect: true, partitions: {max: 12}}
 
 If the file names something, such as a topic or a user, it must list all its settings, ACLs
 or quotas. The command removes those that are not listed. Anything that the file does not
@@ -64,7 +66,8 @@ With --check, 10 means that the cluster differs.`,
 	var o options
 	c := connect.AddFlags(cmd)
 	cmd.Flags().BoolVar(&o.execute, "execute", false, "make the changes")
-	cmd.Flags().BoolVar(&o.allowDataLoss, "allow-data-loss", false, "also make changes that can delete records, such as a shorter retention")
+	cmd.Flags().BoolVar(&o.allowDataLoss, "allow-data-loss", false,
+		"also make changes that can delete records, such as a shorter retention, or the end of a rule's protection")
 	cmd.Flags().BoolP("yes", "y", false, "do not ask before ACLs lock out the brokers or you")
 	cmd.Flags().BoolVar(&o.check, "check", false, "change nothing, and exit with 10 if the cluster differs")
 	cmd.Flags().BoolVar(&o.export, "export", false, "print the file for the cluster as it is")
@@ -227,6 +230,10 @@ func lossError(plan *declared.Plan) error {
 	if losses := plan.Losses(); len(losses) > 0 {
 		return fmt.Errorf("nothing has changed, because the change of %s %w; correct the file, or add --allow-data-loss",
 			text.List(losses, maxNames), ErrDataLoss)
+	}
+	if rules := plan.Unprotecting(); len(rules) > 0 {
+		return fmt.Errorf("nothing has changed, because after the change of the %s %s, clients %w; correct the file, or add --allow-data-loss",
+			text.Plural(len(rules), "rule", "rules"), text.List(rules, maxNames), ErrDataLoss)
 	}
 	if doubt := plan.Doubt(); doubt != nil { // it is unknown whether a change deletes records
 		return fmt.Errorf("nothing has changed, because %w; repeat the command, or add --allow-data-loss", doubt)

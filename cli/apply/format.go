@@ -3,16 +3,21 @@ package apply
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/admin/declared"
 	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/config/ruleconfig"
 )
 
 // format returns the changes that gracchus apply would make to the cluster, as text.
 // A line begins with + for an addition, ~ for a change, and - for a removal.
 func format(plan *declared.Plan) string {
 	var d diff
+	for _, c := range plan.Rules {
+		d.rule(c)
+	}
 	for _, t := range plan.NewTopics {
 		d.line("+ %s %s", topicKind(t.Relay), t.Name)
 		if t.Partitions > 0 {
@@ -73,6 +78,32 @@ type diff struct{ strings.Builder }
 
 func (d *diff) line(format string, args ...any) {
 	d.WriteString(output.Printable(fmt.Sprintf(format, args...)) + "\n")
+}
+
+// rule adds the change of a rule for topics, or of the name pattern.
+func (d *diff) rule(c declared.RuleChange) {
+	sign := "~"
+	if c.New {
+		sign = "+"
+	} else if c.Removed {
+		sign = "-"
+	}
+	settings := slices.Clone(c.Settings)
+	if c.IsNamePattern() {
+		d.line("%s the rule for the names of new topics", sign)
+		settings[0].Name = declared.NamePatternKey
+		d.settings(settings)
+		return
+	}
+	var remark string
+	if c.Unprotects != "" {
+		remark = "  UNPROTECTS: " + c.Unprotects
+	}
+	d.line("%s rule %s%s", sign, c.Name, remark)
+	for i, s := range settings {
+		_, settings[i].Name = ruleconfig.Split(s.Name)
+	}
+	d.settings(settings)
 }
 
 // settings adds a line for each changed setting. Before is nil for one that is added, and After for one that is removed.

@@ -62,6 +62,7 @@ func (r *run) deferredTopics(names []string, m admin.Mutation, validateOnly bool
 		err := m.Errs[name]
 		switch {
 		case err == nil:
+		case validateOnly && r.isByOldRule(name, err):
 		case errors.Is(err, kerr.RequestTimedOut) && !validateOnly:
 			// The partitions exist, but have no leaders yet. The run waits for the brokers later, and reports a lasting problem there.
 		case errors.Is(err, kerr.ThrottlingQuotaExceeded), errors.Is(err, explain.ErrBeingDeleted):

@@ -35,6 +35,7 @@ type run struct {
 	plan   *declared.Plan
 	notes  io.Writer // standard error; it erases the progress line before each write
 
+	hasNewRules bool     // the run has changed the rules for topics
 	toldOfQuota bool     // the user has been told that the run waits for a quota
 	raced       []string // the topics that already existed when the run tried to create them
 }
@@ -63,6 +64,7 @@ func (r *run) execute(ctx context.Context, steps []declared.Step) ([]admin.Broke
 
 // prepare waits until the brokers show the earlier changes that a step depends on. If earlier steps have given the user new rights,
 // prepare also has the brokers validate the plan again: before the first step, the user may have lacked the rights for the validation.
+// It does the same after a change of the rules for topics.
 func (r *run) prepare(ctx context.Context, s declared.Step, expected *declared.Expected) error {
 	if s.Waits {
 		if err := r.pauseForUnreachable(ctx); err != nil {
@@ -76,7 +78,7 @@ func (r *run) prepare(ctx context.Context, s declared.Step, expected *declared.E
 			return fmt.Errorf("%w, so it is not safe to %s; see gracchus doctor, or raise --timeout", err, s)
 		}
 	}
-	if s.FollowsOwnGrants {
+	if s.FollowsOwnGrants || s.FollowsRules {
 		return r.validate(ctx)
 	}
 	return nil
@@ -105,6 +107,9 @@ func (r *run) requests(s declared.Step) (all []request) {
 	}
 	for _, acls := range declared.ACLRequests(s.RemoveACLs, aclsPerRequest) {
 		addWithTimeout(func(ctx context.Context) error { return admin.DeleteACLs(ctx, r, acls) })
+	}
+	if len(s.Rules) > 0 {
+		addWithTimeout(r.changeRules)
 	}
 	for topics := range slices.Chunk(s.NewTopics, topicsPerRequest) {
 		all = append(all, func(ctx context.Context) error { return r.create(ctx, topics, validateOnly) })

@@ -49,7 +49,7 @@ func (r *run) checkMayChangeACLs(ctx context.Context) error {
 	return err
 }
 
-// validate asks the brokers whether they would accept the topics, groups and quotas. It returns an authorization error only
+// validate asks the brokers whether they would accept the rules, topics, groups and quotas. It returns an authorization error only
 // if there is no other error, because the file itself may grant the missing right.
 func (r *run) validate(ctx context.Context) error {
 	const validateOnly = true
@@ -72,6 +72,9 @@ func (r *run) validate(ctx context.Context) error {
 	// addWithTimeout is like add, and limits the check to --timeout. r.create and r.addPartitions apply that limit themselves.
 	addWithTimeout := func(check request) {
 		add(func(ctx context.Context) error { return r.call(ctx, check) })
+	}
+	if len(r.plan.Rules) > 0 && !r.hasNewRules {
+		addWithTimeout(r.validateRules)
 	}
 	for topics := range slices.Chunk(r.plan.NewTopics, topicsPerRequest) {
 		add(func(ctx context.Context) error { return r.create(ctx, topics, validateOnly) })
@@ -114,7 +117,7 @@ func (r *run) validateSettings(ctx context.Context, topics []declared.TopicChang
 	}
 	var again []declared.TopicChange
 	for i, t := range topics {
-		if errs[i] == nil {
+		if errs[i] == nil || r.isByOldRule(t.Name, errs[i]) {
 			continue
 		}
 		rest := r.plan.WithoutNewTargets(t)
