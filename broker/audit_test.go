@@ -443,6 +443,26 @@ func TestAuditOfTheConsole(t *testing.T) {
 	})
 }
 
+func TestAuditOfAMoveAndAnElection(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "audit.log")
+	kafka := brokertest.Start(t, brokertest.Brokers(2), brokertest.Property("gracchus.audit.log.file", path),
+		brokertest.Property("auto.leader.rebalance.enable", "false"))
+	c, err := kgo.NewClient(kgo.SeedBrokers(kafka.Addr))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	simulator.CreateTopicOnBrokers(t, c, "orders", "1", 1, 2)
+	admin := kadm.NewClient(c)
+	admin.AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"orders": {0: {2, 1}}})
+	poll.Every(10*time.Millisecond).Until(t, "the lines of the move and the election", func() bool {
+		admin.ElectLeaders(t.Context(), kadm.ElectPreferredReplica, nil) // elects nobody until the move has ended
+		lines, _ := os.ReadFile(path)                                    // an error is like a missing line
+		return strings.Contains(string(lines), "Partition:orders-0 result=done old.replicas=1,2 new.replicas=2,1\n") &&
+			strings.Contains(string(lines), "Partition:orders-0 result=done new.election=preferred old.leader=1 new.leader=2\n")
+	})
+}
+
 // A broker without an authorizer starts although its audit file cannot be opened, and uses the file as soon as it can.
 func TestAuditFileWithoutAuthorizer(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "missing", "audit.log")

@@ -38,8 +38,22 @@ func audited[Q kmsg.Request, S kmsg.Response](
 		return handle
 	}
 	return func(ctx context.Context, r *server.Request, req Q, resp S) error {
+		if isUsualWork(r, req) {
+			return handle(ctx, r, req, resp)
+		}
 		return describe(ctx, r, req, resp, func(ctx context.Context) error { return handle(ctx, r, req, resp) })
 	}
+}
+
+// isUsualWork reports whether a request is a member's commit or a coordinator's markers. These are frequent, so they skip the describer.
+func isUsualWork(r *server.Request, req kmsg.Request) bool {
+	switch req := req.(type) {
+	case *kmsg.OffsetCommitRequest:
+		return req.Generation >= 0
+	case *kmsg.WriteTxnMarkersRequest:
+		return isFromTxnCoordinator(r)
+	}
+	return false
 }
 
 // record writes a change that the sender of a request has made.

@@ -133,10 +133,7 @@ func (a auditor) updateFeatures(
 func (a auditor) writeTxnMarkers(
 	ctx context.Context, r *server.Request, req *kmsg.WriteTxnMarkersRequest, resp *kmsg.WriteTxnMarkersResponse, run runHandler,
 ) error {
-	err := run(ctx) // this handler completes the response also if it returns an error
-	if isFromTxnCoordinator(r) {
-		return err
-	}
+	err := run(ctx)                  // this handler completes the response also if it returns an error
 	for i, m := range resp.Markers { // the response has the order of the request
 		end := "aborted"
 		if req.Markers[i].Committed {
@@ -162,5 +159,5 @@ func (a auditor) writeTxnMarkers(
 func isFromTxnCoordinator(r *server.Request) bool {
 	id := strings.TrimSuffix(strings.TrimPrefix(r.Header.ClientID, "broker-"), "-txn-marker-sender")
 	_, err := strconv.Atoi(id)
-	return err == nil && r.AllowsCluster(acl.ClusterAction)
+	return err == nil && r.ServesBrokers() && r.AllowsCluster(acl.ClusterAction)
 }

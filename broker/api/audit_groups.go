@@ -76,16 +76,13 @@ func describesGroups(handle server.Handler) server.Handler {
 	}
 }
 
-// offsetCommit records the commits of administrators. Members have a generation, and get no line.
+// offsetCommit records the commits of administrators. It gets only commits without a generation, which members never send.
 //
 // A consumer that assigns its partitions itself sends the same request as an administrator. But it commits again and again over
 // one connection, for one group, and moves forward. Such a commit is "progress", and gets no line either.
 func (a auditor) offsetCommit(
 	ctx context.Context, r *server.Request, req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, run runHandler,
 ) error {
-	if req.Generation >= 0 {
-		return run(ctx)
-	}
 	use := r.GroupUse()
 	isRepeated := use.CommittedTo != nil && *use.CommittedTo == req.Group && !use.HasDescribed
 	before := a.offsetsBeforeCommit(req)
