@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -71,7 +70,7 @@ func (a auditor) recordGroup(r *server.Request, groupID string, values valuesByC
 // describesGroups wraps a handler that describes groups. Tools do that before they change a group, and consumers do not.
 func describesGroups(handle server.Handler) server.Handler {
 	return func(ctx context.Context, r *server.Request) error {
-		r.GroupUse().HasDescribed = true
+		r.Client().NoteGroupDescribed()
 		return handle(ctx, r)
 	}
 }
@@ -83,8 +82,7 @@ func describesGroups(handle server.Handler) server.Handler {
 func (a auditor) offsetCommit(
 	ctx context.Context, r *server.Request, req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, run runHandler,
 ) error {
-	use := r.GroupUse()
-	isRepeated := use.CommittedTo != nil && *use.CommittedTo == req.Group && !use.HasDescribed
+	isRepeated := r.Client().HasCommittedTo(req.Group) && !r.Client().HasDescribedGroup()
 	before := a.offsetsBeforeCommit(req)
 	err := run(ctx)
 	values := valuesByCode{}
@@ -106,8 +104,8 @@ func (a auditor) offsetCommit(
 			}
 		}
 	}
-	if hasCommitted && !isRepeated {
-		*use = server.GroupUse{CommittedTo: new(strings.Clone(req.Group))}
+	if hasCommitted {
+		r.Client().NoteCommit(req.Group)
 	}
 	if len(values) > 0 {
 		a.recordGroup(r, req.Group, values, nil)
@@ -196,7 +194,7 @@ func (a auditor) leaveGroup(
 		return err
 	}
 	namesOneByID := len(req.Members) == 1 && req.Members[0].MemberID != ""
-	if namesOneByID && !r.GroupUse().HasDescribed {
+	if namesOneByID && !r.Client().HasDescribedGroup() {
 		return nil
 	}
 	values := valuesByCode{}

@@ -62,7 +62,6 @@ type conn struct {
 	isFollower       bool        // the peer fetches as a follower; see Request.MarkAsFollower
 	askedForMetadata bool        // the peer has sent a Metadata request, so it is a client; see actsAsBroker
 	produced         atomic.Bool // a Produce request has been read; any goroutine may read it
-	groupUse         GroupUse
 	quotaClient      *quota.Client
 	transfer         transferTime // the time spent on copying and encrypting the connection's bytes
 	admission        admission    // the shared resources that the current request holds

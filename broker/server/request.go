@@ -59,15 +59,6 @@ var errUndecided = errors.New("handler returned without a response")
 // numbers.
 func (r *Request) Connection() uint64 { return r.conn.number }
 
-// GroupUse is what handlers remember about the requests of a connection for groups. With it they tell an administrator from a consumer.
-type GroupUse struct {
-	HasDescribed bool    // the client has described a group since its last commit as a non-member
-	CommittedTo  *string // the group of that commit, or nil
-}
-
-// GroupUse returns the record of the request's connection. Only the handler's goroutine may use it.
-func (r *Request) GroupUse() *GroupUse { return &r.conn.groupUse }
-
 // KeepOpen returns a function that restarts the idle time of the connection. Any goroutine may call it,
 // also after the handler has returned.
 func (r *Request) KeepOpen() func() { return r.conn.frames.touch }

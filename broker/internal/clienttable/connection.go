@@ -25,8 +25,10 @@ type Connection struct {
 	seen               atomic.Int64 // the time of the last request, in Unix seconds
 
 	software, version string
-	settled           bool  // see Settle
-	changes           uint8 // how often the identity has changed; see maxChanges
+	settled           bool   // see Settle
+	changes           uint8  // how often the identity has changed; see maxChanges
+	hasDescribed      bool   // see HasDescribedGroup
+	committedTo       uint32 // see HasCommittedTo
 }
 
 // CountRequest counts a request. arrived is in Unix nanoseconds.
