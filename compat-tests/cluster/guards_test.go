@@ -2,17 +2,23 @@ package cluster
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/go-zookeeper/zk"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
@@ -25,18 +31,23 @@ const beforeGuards = "b160dbec"
 func TestGuards(t *testing.T) {
 	t.Parallel()
 	earlier := harness.Earlier(t, beforeGuards)
-	g := &guarded{site: startSecuredSite(t, harness.ClusterOptions{Brokers: 3, Binaries: map[int]string{1: earlier, 2: earlier, 3: earlier}}, "PLAIN")}
+	g := &guarded{site: startSecuredSite(t, harness.ClusterOptions{Brokers: 3, Binaries: map[int]string{1: earlier, 2: earlier, 3: earlier}}, "SCRAM-SHA-256")}
 	g.startTools()
+	g.tools.expect("kafka-configs --alter --user reader --add-config SCRAM-SHA-256=[password=secret]")
+	g.tools.expect("kafka-acls --add --allow-principal User:reader --operation Describe --topic *")
 	g.tools.expect("kafka-topics --create --topic orders --config retention.ms=86400000")
 	produce(t, g.client, "orders", 1, 10)
 
-	// The earlier release stores the rule, and obeys none.
+	// The earlier release stores the rule and the ACL for a network, and obeys neither.
 	g.tools.expect(forAllBrokers + "--add-config-file " + g.file(guardRule+"topics=(orders|pay)[a-z]*", guardRule+"protect=true", guardRule+"replicas.min=3"))
+	g.tools.expect("kafka-acls --add --deny-principal User:reader --deny-host 127.0.0.0/8 --topic orders")
+	g.expectReader(nil)
 	g.upgrade(1)
 	g.expectDoctor(`brokers 2(,| and) 3 .*rules`)
 	g.upgrade(2)
 	g.upgrade(3)
 	g.tools.expect("kafka-configs --describe --entity-type brokers --entity-default", `rule.money.topics=\(orders\|pay\)\[a-z\]\* sensitive=false`)
+	g.expectReader(kerr.TopicAuthorizationFailed)
 	g.tryToLoseRecords()
 
 	controller := g.awaitController()
@@ -51,6 +62,11 @@ func TestGuards(t *testing.T) {
 	g.tools.expect(forAllBrokers + "--delete-config " + guardRule + "topics," + guardRule + "protect," + guardRule + "replicas.min")
 	g.tools.expect("kafka-configs --alter --topic orders --add-config retention.ms=3600000")
 	g.tools.expect("kafka-topics --delete --topic orders")
+	const author = `msg=change principal=User:mirror host=127.0.0.1 client=adminclient-\d+ listener=REMOTE `
+	g.awaitLog(author + `api=DeleteTopics resource=Topic:orders result=refused error=POLICY_VIOLATION reason="The rule 'money'`)
+	g.awaitLog(author + `api=AlterConfigs resource=Broker:<default> result=done .*old.` + guardRule + `protect=true`)
+	g.awaitLog(author + `api=IncrementalAlterConfigs resource=Topic:orders result=done old.retention.ms=86400000 new.retention.ms=3600000`)
+	g.awaitLog(author + `api=DeleteTopics resource=Topic:orders result=done .*old.retention.ms=3600000`)
 }
 
 const (
@@ -70,9 +86,22 @@ func (g *guarded) startTools() {
 		m.Set("super.users=User:ANONYMOUS;User:mirror")
 	}
 	g.allow(kadm.NewACLs().Topics("*").Clusters().Operations(kadm.OpAll))
+	g.awaitLogin()
 	jvm := harness.CompileJava(g.t, "kafka", "../clients/KafkaTools.java").Command("KafkaTools")
 	world := newMemberWorld(g.t, g.cluster, g.cluster.Addrs())
 	g.tools = world.startToolShell(jvm, "--bootstrap-server", strings.Join(g.linkAddrs(), ","), "--command-config", g.file(g.login...))
+}
+
+// awaitLogin waits until each broker knows the site's user and its rights. Kafka's tools do not repeat a refused request.
+func (g *guarded) awaitLogin() {
+	for _, addr := range g.linkAddrs() {
+		user := client(g.t, nil, append(slices.Clip(g.asUser), kgo.SeedBrokers(addr))...)
+		upTo(time.Minute).Until(g.t, "the user may create topics at "+addr, func() bool {
+			req := &kmsg.DescribeClusterRequest{IncludeClusterAuthorizedOperations: true, EndpointType: 1}
+			resp, err := req.RequestWith(within(g.t, 5*time.Second), user.SeedBrokers()[0])
+			return err == nil && resp.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationCreate) != 0
+		})
+	}
 }
 
 // file returns a new file with these lines.
@@ -88,6 +117,17 @@ func (g *guarded) upgrade(id int) {
 	m.UseBinary("")
 	m.Start()
 	g.awaitInSync()
+}
+
+// expectReader waits until a user without special rights gets this error for the topic. That user may describe all topics.
+func (g *guarded) expectReader(want error) {
+	g.t.Helper()
+	login := scram.Auth{User: "reader", Pass: "secret"}.AsSha256Mechanism()
+	reader := client(g.t, g.linkAddrs(), slices.Concat([]kgo.Opt{kgo.SASL(login)}, g.asUser)...) // the first login counts
+	upTo(time.Minute).Until(g.t, fmt.Sprint("the reader gets the error ", want), func() bool {
+		m := describe(g.t.Context(), reader, "orders")
+		return m != nil && errors.Is(kerr.ErrorForCode(m.Topics[0].ErrorCode), want)
+	})
 }
 
 func (g *guarded) awaitController() *harness.Member {
