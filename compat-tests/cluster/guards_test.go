@@ -43,7 +43,7 @@ func TestGuards(t *testing.T) {
 	g.tools.expect("kafka-acls --add --deny-principal User:reader --deny-host 127.0.0.0/8 --topic orders")
 	g.expectReader(nil)
 	g.upgrade(1)
-	g.expectDoctor(`brokers 2(,| and) 3 .*rules`)
+	g.expectDoctor(`WARNING +Brokers 2, 3 enforce no rules for topics`)
 	g.upgrade(2)
 	g.upgrade(3)
 	g.tools.expect("kafka-configs --describe --entity-type brokers --entity-default", `rule.money.topics=\(orders\|pay\)\[a-z\]\* sensitive=false`)
