@@ -84,6 +84,9 @@ func planTrim(r *request, trim *admin.Trim) (*plan, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	if err := trim.CheckRules(r.Context()); err != nil {
+		return nil, problem{status: http.StatusConflict, text: err.Error()}
+	}
 	total := trimmedRecords(partitions)
 	if total == 0 {
 		return nil, errForm("There are no such records.")

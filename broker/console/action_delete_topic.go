@@ -24,6 +24,10 @@ func deleteTopic(r *request) (*dialog, error) {
 func planTopicDeletion(r *request, topic *search.Topic) (*plan, error) {
 	name := topic.Name
 	id := topic.ID()
+	rules, _ := r.rules() // without them, the brokers refuse the deletion after the user has confirmed it
+	if err := rules.CheckDeletion(name); err != nil {
+		return nil, problem{status: http.StatusConflict, text: err.Error()}
+	}
 	warnings, err := r.checkDeletion(name)
 	if err != nil {
 		return nil, err

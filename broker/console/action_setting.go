@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/config/ruleconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -71,6 +72,9 @@ func editSetting(r *request) (d *dialog, err error) {
 		scope := field{Name: "scope", Label: "For", Options: []string{"Broker " + e.resource.Name, allBrokers}}
 		if c.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig {
 			scope.Value = allBrokers
+		}
+		if ruleconfig.IsSetting(e.name) { // one broker cannot have rules of its own
+			scope.Options = []string{allBrokers}
 		}
 		d.Fields = append(d.Fields, scope)
 	}

@@ -53,6 +53,8 @@ func tabs(u *url.URL) []linkView {
 			tab("Jobs", "/jobs", "id", queue),
 			tab("Settings", "/configuration", "queue", queue),
 		}
+	case u.Path == "/topics" || u.Path == "/rules":
+		return []linkView{tab("All topics", "/topics"), tab("Rules", "/rules")}
 	case slices.Contains([]string{"/acls", "/users", "/quotas", "/rights"}, u.Path):
 		return []linkView{tab("ACLs", "/acls"), tab("Users", "/users"), tab("Quotas", "/quotas"), tab("Rights of a user", "/rights")}
 	}

@@ -56,6 +56,7 @@ func pageRoutes(ms *messages) []route {
 	return []route{
 		{path: "/{$}", section: clusterSection, handle: showCluster},
 		{path: "/topics", section: topicsSection, handle: showTopics},
+		{path: "/rules", section: topicsSection, handle: showRules},
 		{path: "/topic", section: topicsSection, handle: showTopic},
 		{path: "/messages", section: topicsSection, limit: messagesTimeout, handle: ms.showMessages},
 		{path: "/follow", section: topicsSection, limit: messagesTimeout, handle: ms.follow},

@@ -31,6 +31,7 @@ type topicPage struct {
 	Settings *settings
 	Tiers    *tiers // nil unless the topic is tiered
 	Plots    *plots
+	Rules    topicRules
 	Readers  readers  // the groups and queues that read the topic
 	Notes    []string // say what could not be read
 }
@@ -95,7 +96,7 @@ func showTopic(r *request) error {
 func (p *topicPage) readParts(r *request, topic kadm.TopicDetail) (facts partitionFacts) {
 	name := p.Name
 	var reads sync.WaitGroup
-	var logNotes, sizeNotes, settingNotes []string
+	var logNotes, sizeNotes, settingNotes, ruleNotes []string
 	reads.Go(func() { facts.logs, logNotes = r.logs(name) })
 	reads.Go(func() {
 		var err error
@@ -107,12 +108,13 @@ func (p *topicPage) readParts(r *request, topic kadm.TopicDetail) (facts partiti
 		}
 	})
 	reads.Go(func() { p.Settings, settingNotes = r.settings(admin.TopicResource(name)) })
+	reads.Go(func() { p.Rules, ruleNotes = r.topicRules(name) })
 	reads.Go(func() { p.Plots = r.topicPlots(name) })
 	reads.Go(func() { p.Readers = r.readers(name) })
 	reads.Go(func() { p.Tiers = r.tiers(name)[name] })
 	reads.Go(func() { facts.waits = admin.WaitsOfTopics(r.Context(), r.client, name) })
 	reads.Wait()
-	p.Notes = slices.Concat(logNotes, sizeNotes, settingNotes)
+	p.Notes = slices.Concat(logNotes, sizeNotes, settingNotes, ruleNotes)
 	return facts
 }
 

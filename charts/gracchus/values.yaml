@@ -21,7 +21,7 @@ properties: {}
 # text or json
 logFormat: text
 
-# Topics, queues, relay topics, ACLs and quotas: the file of "gracchus apply", as a text (--set-file) or as a map.
+# Topics, queues, relay topics, ACLs, quotas and rules: the file of "gracchus apply", as a text (--set-file) or as a map.
 declared:
 # A change of declared that deletes records fails, and names a checksum. That checksum here allows it, for that file only.
 declaredAllowDataLoss: ""
