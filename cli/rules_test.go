@@ -82,7 +82,7 @@ func TestCommandsNameTheRule(t *testing.T) {
 			"topic create big --partitions 3":                                breaks,
 			"topic alter orders --partitions 3":                              breaks,
 			"topic alter orders --replication-factor 1 --execute":            breaks,
-			"group create-queue q --topic new":                               breaks,
+			"group create-queue q --topic new --partitions 3":                breaks,
 			"relay create in --route orders=# --partitions 3":                breaks,
 		} {
 			if got := run(t, "", strings.Fields(command)...); got.code != exit.Failed || !strings.Contains(got.err, text) {
