@@ -157,7 +157,7 @@ func (d settingsDiff) values(hasSucceeded bool) (values []audit.Value) {
 	}
 	names := slices.Collect(maps.Keys(ops))
 	if d.update.After != nil {
-		names = append(names, changedNames(d.update)...)
+		names = append(names, lists.ChangedKeys(d.update.Before, d.update.After)...)
 	}
 	isOfLoggers := d.change.kind == kmsg.ConfigResourceTypeBrokerLogger
 	for _, name := range lists.Distinct(names) {
@@ -178,21 +178,6 @@ func (d settingsDiff) values(hasSucceeded bool) (values []audit.Value) {
 		values = append(values, v)
 	}
 	return values
-}
-
-// changedNames returns the names of the settings that an update adds, changes or removes.
-func changedNames(u zkmeta.ConfigUpdate) (names []string) {
-	for name, old := range u.Before {
-		if value, stays := u.After[name]; !stays || value != old {
-			names = append(names, name)
-		}
-	}
-	for name := range u.After {
-		if _, had := u.Before[name]; !had {
-			names = append(names, name)
-		}
-	}
-	return names
 }
 
 // valueIn returns the value in effect for a resource that has these settings of its own.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/ruleconfig"
@@ -27,12 +28,10 @@ func (a auditor) settingsInEffect(changes []resourceChange) *settingsInEffect {
 		return slices.ContainsFunc(changes, func(c resourceChange) bool { return c.kind == kind })
 	}
 	s := &settingsInEffect{
-		topics: map[string]string{}, groups: map[string]string{}, broker: map[string]config.Entry{}, levels: map[string]string{},
+		groups: map[string]string{}, broker: map[string]config.Entry{}, levels: map[string]string{},
 	}
 	if has(kmsg.ConfigResourceTypeTopic) {
-		for _, e := range a.Settings.DescribeTopic(nil) {
-			s.topics[e.Name] = e.Value
-		}
+		s.topics = dynconfig.TopicDefaults(a.Settings)
 	}
 	if has(kmsg.ConfigResourceTypeGroupConfig) {
 		for _, e := range a.GroupLimits.Describe(nil) {

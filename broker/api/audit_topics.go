@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/topicrules"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/lists"
@@ -224,7 +224,7 @@ func (a auditor) deleteRecords(
 				v.New = new(decimal(start))
 			}
 			c.Values = []audit.Value{v}
-			c.IsRoutine = strings.HasSuffix(t.Topic, "-repartition") // Kafka Streams trims these topics all the time
+			c.IsRoutine = topicrules.IsRepartitionName(t.Topic) // Kafka Streams trims these topics all the time
 			a.record(r, c)
 		}
 	}

@@ -462,7 +462,9 @@ func (f *fakeTopics) Delete(_ context.Context, names []string, _ time.Duration) 
 	return f.each(len(names))
 }
 
-func (f *fakeTopics) CheckTrim(_ context.Context, names []string) []error { return make([]error, len(names)) }
+func (f *fakeTopics) CheckTrim(_ context.Context, names []string) []error {
+	return make([]error, len(names))
+}
 
 func (f *fakeTopics) CreatePartitions(_ context.Context, requests []topics.CreatePartitionsRequest, _ time.Duration, _ bool) []error {
 	f.grown = append(f.grown, requests...)

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -97,19 +95,11 @@ With --check, 10 means that the cluster differs.`,
 
 // load reads and checks a file.
 func load(cmd *cobra.Command, name string) (*declared.File, error) {
-	in := cmd.InOrStdin()
-	if name == "-" {
-		name = "stdin"
-	} else {
-		f, err := os.Open(name)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil, exit.Errorf(exit.NotFound, "there is no file %s", name)
-		} else if err != nil {
-			return nil, err
-		}
-		defer f.Close()
-		in = f
+	in, name, err := cmdline.OpenInput(cmd, name)
+	if err != nil {
+		return nil, err
 	}
+	defer in.Close()
 	data, err := io.ReadAll(io.LimitReader(in, declared.MaxFileBytes+1)) // one byte more lets Parse notice a file that is too large
 	if err != nil {
 		return nil, err

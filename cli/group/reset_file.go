@@ -2,15 +2,13 @@ package group
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
@@ -21,20 +19,11 @@ import (
 
 // ReadOffsetFile reads the file of --from-file. The name "-" stands for the standard input.
 func ReadOffsetFile(cmd *cobra.Command, name string) (*offsetreset.File, error) {
-	in := cmd.InOrStdin()
-	if name == "-" {
-		name = "stdin"
-	} else {
-		f, err := os.Open(name)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil, exit.Errorf(exit.NotFound, "there is no file %q", name)
-		}
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close()
-		in = f
+	in, name, err := cmdline.OpenInput(cmd, name)
+	if err != nil {
+		return nil, err
 	}
+	defer in.Close()
 	file, err := offsetreset.ReadFile(name, in)
 	if err != nil {
 		return nil, exit.With(exit.Usage, err)

@@ -37,14 +37,7 @@ type BrokerChange struct {
 }
 
 // Names returns the settings that the change adds, alters or removes, sorted.
-func (c BrokerChange) Names() []string {
-	all := slices.Concat(slices.Collect(maps.Keys(c.Before)), slices.Collect(maps.Keys(c.After)))
-	return lists.Filter(lists.Distinct(all), func(name string) bool {
-		was, had := c.Before[name]
-		is, has := c.After[name]
-		return had != has || was != is
-	})
-}
+func (c BrokerChange) Names() []string { return lists.ChangedKeys(c.Before, c.After) }
 
 // Alter replaces the dynamic configuration of this broker, or the defaults for all brokers, and notifies
 // the brokers. The error is kerr.InvalidRequest with Kafka's message, kerr.InvalidConfig for a wrong rule or if tiered topics

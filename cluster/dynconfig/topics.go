@@ -23,6 +23,15 @@ type Overrides struct {
 	Tiered bool
 }
 
+// TopicDefaults returns what topics inherit from this broker now.
+func TopicDefaults(settings *config.Settings) map[string]string {
+	defaults := map[string]string{}
+	for _, e := range settings.DescribeTopic(nil) {
+		defaults[e.Name] = e.Value
+	}
+	return defaults
+}
+
 // TopicConfigs reads the overrides of all topics. Topics that are not in the result have
 // none.
 func TopicConfigs(ctx context.Context, zk *zkmeta.Configs) (map[string]Overrides, error) {

@@ -51,6 +51,9 @@ func isFromSource(subject string) bool {
 // Kafka Streams ends the names of its repartition topics in these ways. The second is for joins by a foreign key.
 var repartitionName = lazyregexp.New(`-repartition$|-(?i:subscription-(registration|response))(-\d+)?-topic$`)
 
+// IsRepartitionName reports whether a topic is named like a repartition topic.
+func IsRepartitionName(name string) bool { return repartitionName().MatchString(name) }
+
 // isOfStreams reports whether Kafka Streams has created the topic for its own use.
 func (t Topic) isOfStreams() bool {
 	return t.isRepartition() || (t.hasStreamsSettings() && strings.HasSuffix(t.Name, "-changelog"))
@@ -58,7 +61,7 @@ func (t Topic) isOfStreams() bool {
 
 // isRepartition reports whether the topic is a repartition topic. Streams gives it no retention, and trims what it has read.
 func (t Topic) isRepartition() bool {
-	return t.hasStreamsSettings() && repartitionName().MatchString(t.Name)
+	return t.hasStreamsSettings() && IsRepartitionName(t.Name)
 }
 
 // hasStreamsSettings looks for two settings that Streams gives to each of its topics. They keep a topic from counting as one of

@@ -58,15 +58,6 @@ func (b brokerLayers) explain(loss string) string {
 	return fmt.Sprintf("%s (broker %d does not show its defaults: %v)", loss, b.id, b.err)
 }
 
-// ownDefaults returns what topics inherit from this broker now.
-func (m *Manager) ownDefaults() map[string]string {
-	defaults := map[string]string{}
-	for _, e := range m.settings.DescribeTopic(nil) {
-		defaults[e.Name] = e.Value
-	}
-	return defaults
-}
-
 // readBrokerLayers reads the settings of brokers. It reads the dynamic layers from ZooKeeper, because a broker may not have their
 // last change yet. The brokers whose files are known come first, because their verdict is certain.
 func (m *Manager) readBrokerLayers(ctx context.Context, ids []int32) ([]brokerLayers, error) {

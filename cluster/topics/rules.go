@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/cluster/topicrules"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -21,7 +22,7 @@ type ruleCheck struct {
 func (m *Manager) newRuleCheck(ctx context.Context) *ruleCheck {
 	return &ruleCheck{
 		rules:    sync.OnceValues(func() (*topicrules.Set, error) { return m.rules.Current(ctx) }),
-		defaults: sync.OnceValue(m.ownDefaults),
+		defaults: sync.OnceValue(func() map[string]string { return dynconfig.TopicDefaults(m.settings) }),
 	}
 }
 
@@ -76,7 +77,7 @@ func (m *Manager) checkSettingsByRules(ctx context.Context, stored zkmeta.TopicE
 			To:   topicrules.Topic{Name: c.topic, Overrides: c.after, Defaults: defaults},
 		}
 	}
-	if err := rules.CheckBounds(with(m.ownDefaults())); err != nil {
+	if err := rules.CheckBounds(with(dynconfig.TopicDefaults(m.settings))); err != nil {
 		return err
 	}
 	protector := rules.Protector(c.topic)

@@ -34,7 +34,7 @@ func (m *Manager) CheckInherited(ctx context.Context, c dynconfig.BrokerChange) 
 		return err
 	}
 	if changesMirror {
-		if err := checkCopies(covered, c, m.ownDefaults()); err != nil {
+		if err := checkCopies(covered, c, dynconfig.TopicDefaults(m.settings)); err != nil {
 			return err
 		}
 	}

@@ -39,3 +39,20 @@ func Map[T, U any](list []T, convert func(T) U) []U {
 	}
 	return converted
 }
+
+// ChangedKeys returns the keys that only one of two maps has, or whose values differ, in ascending order.
+func ChangedKeys(before, after map[string]string) []string {
+	changed := []string{}
+	for key, old := range before {
+		if value, stays := after[key]; !stays || value != old {
+			changed = append(changed, key)
+		}
+	}
+	for key := range after {
+		if _, had := before[key]; !had {
+			changed = append(changed, key)
+		}
+	}
+	slices.Sort(changed)
+	return changed
+}
