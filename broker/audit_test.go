@@ -220,7 +220,7 @@ func (a *auditedBroker) changeSettings() {
 	a.alter(broker, "", "log.retention.ms=86400000")
 	a.alter(broker, "1", "log.retention.ms=72000000")
 	a.alter(broker, "1", "log.retention.ms")
-	a.expect(`resource=Broker:<default> result=done old.log.retention.ms="168 (inherited from log.retention.hours)" new.log.retention.ms=86400000`,
+	a.expect(`resource=Broker:<default> result=done old.log.retention.ms="log.retention.hours=168 (inherited)" new.log.retention.ms=86400000`,
 		`resource=Broker:1 result=done old.log.retention.ms="86400000 (inherited)" new.log.retention.ms=72000000`,
 		`resource=Broker:1 result=done old.log.retention.ms=72000000 new.log.retention.ms="86400000 (inherited)"`)
 

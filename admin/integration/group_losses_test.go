@@ -149,6 +149,7 @@ func TestRetentionOvertakesGroups(t *testing.T) {
 		expect(t, "[] <nil>", hidden.Report.Skips, hidden.Err)
 
 		simulator.DeleteTopic(t, c.client, "orders")
+		synctest.Wait() // the name is taken until the controller has deleted the znodes
 		simulator.CreateTopic(t, c.client, "orders", 1, nil)
 		c.setOffsets(consumerGroup("behind"), "orders", 0)
 		time.Sleep(afterChecks)

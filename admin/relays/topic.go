@@ -20,7 +20,7 @@ import (
 
 // Defaults returns the settings that a relay topic has unless the user says otherwise.
 func Defaults(name string) map[string]string {
-	return map[string]string{relayconfig.Enable: "true", relayconfig.FailedTopic: name + ".failed"}
+	return map[string]string{relayconfig.Enable: "true", relayconfig.FailedTopic: name + relayconfig.FailedSuffix}
 }
 
 // Wish is a relay topic that a user asks for.
@@ -47,7 +47,7 @@ func (w Wish) Check() (*Topic, error) {
 	}
 	config := Defaults(w.Name)
 	if w.Checks {
-		config[relayconfig.CheckTopic] = w.Name + ".checks"
+		config[relayconfig.CheckTopic] = w.Name + relayconfig.CheckSuffix
 	}
 	fixed := relayconfig.Required() // the values of Kafka's settings that every relay topic must have
 	fixed[relayconfig.Enable] = "true"

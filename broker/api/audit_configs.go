@@ -148,8 +148,8 @@ type settingsDiff struct {
 	before, after *settingsInEffect
 }
 
-// values returns the settings that the request names, and all others that its write has changed. Without a write, the new values
-// are those that the request has asked for.
+// values returns the settings that the request's write has changed, and those that an incremental request names. Without a write, the
+// new values are those that the request has asked for.
 func (d settingsDiff) values(hasSucceeded bool) (values []audit.Value) {
 	ops := make(map[string]topics.ConfigOp, len(d.change.ops))
 	for _, op := range d.change.ops {
@@ -157,6 +157,9 @@ func (d settingsDiff) values(hasSucceeded bool) (values []audit.Value) {
 	}
 	names := slices.Collect(maps.Keys(ops))
 	if d.update.After != nil {
+		if d.change.replaces { // the request must repeat every setting that stays
+			names = nil
+		}
 		names = append(names, lists.ChangedKeys(d.update.Before, d.update.After)...)
 	}
 	isOfLoggers := d.change.kind == kmsg.ConfigResourceTypeBrokerLogger

@@ -104,7 +104,7 @@ func (s *settingsInEffect) inheritedByBroker(name string, forAll bool) string {
 			case layer.Name == name:
 				return layer.Value + " (inherited)"
 			default:
-				return layer.Value + " (inherited from " + layer.Name + ")"
+				return layer.Name + "=" + layer.Value + " (inherited)"
 			}
 		}
 	}

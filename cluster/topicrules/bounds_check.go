@@ -62,7 +62,7 @@ func (r *Rule) violations(c Change) (found []Violation) {
 
 // CheckNew returns an error unless a topic may be created.
 func (s *Set) CheckNew(t Topic) error {
-	if s.Names.Text != "" && !s.Names.Matches(t.Name) && t.choosesName() {
+	if !t.hasAllowedName(s.Names) {
 		if s.NamesErr != nil {
 			return refuse("No topic can be created until a setting of the brokers is corrected or removed: %v.", s.NamesErr)
 		}

@@ -14,11 +14,23 @@ import (
 
 // This file lists what topics need not obey, because their creator has no choice.
 
-// choosesName reports whether the creator of a topic is free to choose its name.
-func (t Topic) choosesName() bool {
+// hasAllowedName reports whether a new topic obeys the name pattern, or need not.
+func (t Topic) hasAllowedName(pattern Pattern) bool {
+	if pattern.Text == "" || pattern.Matches(t.Name) {
+		return true
+	}
+	for _, suffix := range []string{relayconfig.FailedSuffix, relayconfig.CheckSuffix} {
+		if relay, isOfRelay := strings.CutSuffix(t.Name, suffix); isOfRelay && pattern.Matches(relay) {
+			return true
+		}
+	}
+	return protocol.IsOwnTopic(t.Name) || t.isOfStreams() || t.isOfQueue()
+}
+
+// isOfQueue reports whether the topic is a dead letter topic that is named after its queue.
+func (t Topic) isOfQueue() bool {
 	takesDeadLetters := strings.EqualFold(strings.TrimSpace(t.Overrides[groupconfig.TopicEnable]), "true")
-	isNamedAfterQueue := takesDeadLetters && strings.HasPrefix(t.Name, groupconfig.DefaultDeadLetterPrefix)
-	return !protocol.IsOwnTopic(t.Name) && !t.isOfStreams() && !isNamedAfterQueue
+	return takesDeadLetters && strings.HasPrefix(t.Name, groupconfig.DefaultDeadLetterPrefix)
 }
 
 // streamsSettings are the settings that Kafka Streams chooses for its internal topics.
@@ -33,11 +45,10 @@ func (t Topic) boundFor(b *Bound) *Bound {
 		return nil
 	case relayconfig.Enabled(t.Overrides) && relayconfig.Required()[b.Subject] != "":
 		return nil
-	case !t.isOfStreams():
-		return b
-	case slices.Contains(streamsSettings, b.Subject):
+	case t.isOfStreams() && slices.Contains(streamsSettings, b.Subject):
 		return nil
-	case b.Subject == ruleconfig.Partitions: // Streams needs as many as its input has, which may be older than the rule
+	case b.Subject == ruleconfig.Partitions && (t.isOfStreams() || t.isOfQueue()):
+		// Streams needs as many partitions as its input has, which may be older than the rule. Dead letters need few.
 		return &Bound{Subject: b.Subject, Max: b.Max}
 	}
 	return b

@@ -60,6 +60,8 @@ func (c Change) Loss() string {
 	switch {
 	case relayconfig.Enabled(is) && !relayconfig.Enabled(was):
 		return "a relay topic deletes the records that it has passed on"
+	case mirrorconfig.StateOf(is).IsCopy() && !mirrorconfig.StateOf(was).IsCopy():
+		return "as a mirror's copy, it would delete what the source or the mirror's retention deletes"
 	case mirrorconfig.StateOf(is) == mirrorconfig.Discarding && mirrorconfig.StateOf(was) != mirrorconfig.Discarding:
 		return "the records that its source lacks cannot be discarded"
 	case c.To.isRepartition() && !c.From.isRepartition():

@@ -156,6 +156,9 @@ func TestNewTopics(t *testing.T) {
 		{"r.config.retention.ms.max=5000", ofStreams("app-a-repartition", "delete", "retention.ms=-1"), ""},
 		{"r.config.retention.ms.max=5000", ofStreams("app-a", "delete", "retention.ms=-1"), "at most 5000"},
 		{"r.config.retention.ms.max=5000", topic("a", "gracchus.relay.enable=true", "retention.ms=-1"), ""},
+		{ruleconfig.NamePattern + "=[a-z]+", topic("events.failed"), ""},
+		{ruleconfig.NamePattern + "=[a-z]+", topic("Events.checks"), "breaks the rule"},
+		{"r.partitions.min=5", topic("dlq.jobs", "errors.deadletterqueue.group.enable=true"), ""},
 		{"r.partitions.min=5", ofStreams("app-a-changelog", "compact"), ""},
 		{"r.partitions.max=3", ofStreams("app-a-changelog", "compact"), "at most 3"},
 		{"r.replicas.min=4", ofStreams("app-a-changelog", "compact"), "at least 4"},
@@ -198,6 +201,8 @@ func TestLoss(t *testing.T) {
 		{"", "unclean.leader.election.enable=True", "a new leader lacks"},
 		{"", "segment.bytes=100", ""},
 		{"", "gracchus.relay.enable=true", "a relay topic"},
+		{"gracchus.mirror.state=fenced", "gracchus.mirror.state=following", "as a mirror's copy"},
+		{"gracchus.mirror.state=drill", "gracchus.mirror.state=drill-ending", ""},
 		{"gracchus.mirror.state=following", "gracchus.mirror.state=discarding", "discarded"},
 		{"cleanup.policy=delete", "cleanup.policy=delete message.timestamp.type=CreateTime", "repartition topic"},
 	} {

@@ -52,7 +52,7 @@ func (m *Manager) IncrementalAlterConfigs(ctx context.Context, topic string, ops
 type updateOptions struct {
 	rights       RelayRights // those of the client
 	validateOnly bool
-	forMirror    bool // a copy must follow its source, so the rules for topics do not apply
+	forMirror    bool // the change comes from the mirror, and not from a client
 }
 
 // updateConfigs lets edit change the overrides of a topic, and validates the result. Unless validateOnly is set, it stores
@@ -79,10 +79,7 @@ func (m *Manager) updateConfigs(ctx context.Context, topic string, edit func(ove
 			return err
 		}
 		addFixedRelayValues(overrides) // a relay topic has fixed values, such as an unlimited retention
-		if opts.forMirror {
-			return nil
-		}
-		return m.checkSettingsByRules(ctx, found[0], change)
+		return m.checkSettingsByRules(ctx, found[0], change, opts.forMirror)
 	}
 	entity := zkmeta.TopicConfig(topic)
 	if err := dynconfig.Update(ctx, m.zk.Configs, entity, editAndCheck, opts.validateOnly); err != nil {

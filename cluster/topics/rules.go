@@ -7,6 +7,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/cluster/topicrules"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -65,24 +66,34 @@ func (c *ruleCheck) checkDeletion(topic string) error {
 	return rules.CheckDeletion(topic)
 }
 
-// checkSettingsByRules judges a client's change of a topic's overrides. stored is the topic's znode.
-func (m *Manager) checkSettingsByRules(ctx context.Context, stored zkmeta.TopicEntry, c overridesChange) error {
+// withDefaults returns the change as the rules take it.
+func (c overridesChange) withDefaults(defaults map[string]string) topicrules.Change {
+	return topicrules.Change{
+		From: topicrules.Topic{Name: c.topic, Overrides: c.before, Defaults: defaults},
+		To:   topicrules.Topic{Name: c.topic, Overrides: c.after, Defaults: defaults},
+	}
+}
+
+// checkSettingsByRules judges a change of a topic's overrides. stored is the topic's znode.
+//
+// A mirror must keep a copy like its source, so it obeys no bounds. It obeys a protection only if the copy has a retention of its own.
+// Such a copy is meant to outlast the source's records, and must not follow the source into compaction.
+func (m *Manager) checkSettingsByRules(ctx context.Context, stored zkmeta.TopicEntry, c overridesChange, forMirror bool) error {
+	if forMirror && !mirrorconfig.TopicOf(c.before).AppliesRetention(m.settings.Broker().Mirrors) {
+		return nil
+	}
 	rules, err := m.rules.Current(ctx)
 	if err != nil || rules.IsEmpty() {
 		return err
 	}
-	with := func(defaults map[string]string) topicrules.Change {
-		return topicrules.Change{
-			From: topicrules.Topic{Name: c.topic, Overrides: c.before, Defaults: defaults},
-			To:   topicrules.Topic{Name: c.topic, Overrides: c.after, Defaults: defaults},
+	if !forMirror {
+		if err := rules.CheckBounds(c.withDefaults(dynconfig.TopicDefaults(m.settings))); err != nil {
+			return err
 		}
-	}
-	if err := rules.CheckBounds(with(dynconfig.TopicDefaults(m.settings))); err != nil {
-		return err
 	}
 	protector := rules.Protector(c.topic)
 	var unknown map[string]string
-	if protector == nil || with(unknown).Loss() == "" { // then no default can make the change delete records
+	if protector == nil || c.withDefaults(unknown).Loss() == "" { // then no default can make the change delete records
 		return nil
 	}
 	brokers, err := m.readBrokerLayers(ctx, replicasOf(stored))
@@ -90,7 +101,7 @@ func (m *Manager) checkSettingsByRules(ctx context.Context, stored zkmeta.TopicE
 		return err
 	}
 	for _, b := range brokers {
-		if loss := with(b.defaults()).Loss(); loss != "" {
+		if loss := c.withDefaults(b.defaults()).Loss(); loss != "" {
 			return protector.Refuse(c.topic, b.explain(loss))
 		}
 	}

@@ -63,6 +63,12 @@ func Defaults() map[string]string {
 	}
 }
 
+// By default, the failed topic and the check topic have the name of their relay topic and these suffixes.
+const (
+	FailedSuffix = ".failed"
+	CheckSuffix  = ".checks"
+)
+
 // Required returns the values that Kafka's standard topic settings must have in every relay topic. They are stored among the topic's
 // overrides, so that no replica deletes a pending record, not even under Kafka 3.9.
 func Required() map[string]string {

@@ -111,13 +111,17 @@ func takeValues(values []Value) (attrs []slog.Attr, rest []Value) {
 	return attrs, nil
 }
 
-// urlLogin matches the user and the password in a URL.
-var urlLogin = lazyregexp.New(`://[^/\s]*@`)
+// These match the parts of a URL that can have a secret. A password can contain any character, also a slash.
+var (
+	urlLogin = lazyregexp.New(`://\S*@`)
+	urlQuery = lazyregexp.New(`(://[^?\s]*\?)\S+`)
+)
 
-// shortValue limits the size of a text, and hides the passwords of its URLs.
+// shortValue limits the size of a text, and hides the secrets of its URLs.
 func shortValue(value string) string {
 	if strings.Contains(value, "://") {
 		value = urlLogin().ReplaceAllLiteralString(value, "://[hidden]@")
+		value = urlQuery().ReplaceAllString(value, "${1}[hidden]")
 	}
 	return text.Truncate(value, maxValue)
 }

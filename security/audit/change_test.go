@@ -39,14 +39,14 @@ func TestLinesAreShortAndLeaveNoValueOut(t *testing.T) {
 	for range 100 {
 		c.Values = append(c.Values, Value{Name: long, Old: &long, New: &long})
 	}
-	c.Values = append(c.Values, Value{Name: "url", New: new("https://me:hush@host/a result=refused")})
+	c.Values = append(c.Values, Value{Name: "url", New: new("https://me:hu/sh@host/a?key=hush result=refused")})
 	l.RecordChange(&Author{Principal: security.User(long), ClientID: long, Browser: long}, c)
 	for line := range strings.Lines(out.String()) {
 		if len(line) > 32<<10 || !strings.HasPrefix(line, "time=") || !strings.Contains(line, " part=") {
 			t.Fatalf("a line has %d bytes: %.200s", len(line), line)
 		}
 	}
-	if !strings.HasSuffix(out.String(), ` new.url="https://[hidden]@host/a result=refused"`+"\n") {
+	if !strings.HasSuffix(out.String(), ` new.url="https://[hidden]@host/a?[hidden] result=refused"`+"\n") {
 		t.Errorf("the log ends with %s", out.Bytes()[out.Len()-200:])
 	}
 }
