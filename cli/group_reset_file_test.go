@@ -55,6 +55,19 @@ func TestUndoReset(t *testing.T) {
 	})
 }
 
+func TestUndoWithoutTheRightToDeleteChangesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		useOpenCluster(t)
+		succeedLine(t, "", "topic create t --partitions 2")
+		succeedLine(t, "a\nb\nc\n", "produce t --partition 0")
+		succeedLine(t, "", "group reset-offsets g --topic t:0 --to-offset 1 --execute")
+		undo := succeedLine(t, "", "group reset-offsets g --topic t --to-latest --execute --json").out
+		succeedLine(t, "", "acl add --allow-principal User:me --group g --operation Read --yes")
+		run(t, undo, "group", "reset-offsets", "g", "--from-file", "-", "--execute").tells(t, exit.Denied, "needs the right Delete on group g")
+		expectOffsets(t, "3 0")
+	})
+}
+
 func TestUndoResetOfQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		useTwoPartitions(t)

@@ -5,6 +5,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // Backlog is a partition in which a consumer group has offsets left to read.
@@ -51,6 +54,7 @@ type Skip struct {
 type GroupLosses struct {
 	records map[lossCause]map[string]int64 // by group
 	limits  map[string]*RetentionRisk      // by topic
+	lostIn  map[string][]int32             // by topic: the partitions in which any group has lost records
 }
 
 // AddBacklog adds a partition of a group.
@@ -58,6 +62,9 @@ func (l *GroupLosses) AddBacklog(b *Backlog) {
 	l.add(lossCause{recordsLost, b.Topic}, b.Group, b.Deleted)
 	l.add(lossCause{nearTimeLimit, b.Topic}, b.Group, b.oldRecords())
 	l.add(lossCause{nearSizeLimit, b.Topic}, b.Group, b.largeRecords())
+	if b.Deleted > 0 {
+		l.lostIn[b.Topic] = append(l.lostIn[b.Topic], b.Partition)
+	}
 	if b.IsNearRetention() {
 		l.limits[b.Topic] = b.Retention
 	}
@@ -73,6 +80,7 @@ func (l *GroupLosses) add(c lossCause, group string, records int64) {
 	if l.records == nil {
 		l.records = map[lossCause]map[string]int64{}
 		l.limits = map[string]*RetentionRisk{}
+		l.lostIn = map[string][]int32{}
 	}
 	if l.records[c] == nil {
 		l.records[c] = map[string]int64{}
@@ -89,13 +97,24 @@ func (l *GroupLosses) Problems() (problems []Problem) {
 		return strings.Compare(a.topic, b.topic)
 	})
 	for _, c := range causes {
-		problems = append(problems, c.groupProblem(l.records[c], l.limits[c.topic]))
+		problems = append(problems, l.problem(c))
 	}
 	return problems
 }
 
-// groupProblem describes a cause. records has the number of each group. limits is needed only near a limit.
-func (c lossCause) groupProblem(records map[string]int64, limits *RetentionRisk) Problem {
+// howToAccept says how to move the offsets that are below the start of the log. It must name their partitions, because a reset of the
+// others would repeat or skip records.
+func (l *GroupLosses) howToAccept(topic string, groups []string) string {
+	if len(groups) > 1 {
+		return "accept the loss with the command that `gracchus group describe GROUP` prints"
+	}
+	return fmt.Sprintf("accept the loss with `gracchus group reset-offsets %s --topic %s:%s --to-earliest --execute`",
+		text.ShellWord(groups[0]), topic, text.Join(lists.Distinct(l.lostIn[topic]), ","))
+}
+
+// problem describes a cause.
+func (l *GroupLosses) problem(c lossCause) Problem {
+	records := l.records[c]
 	groups := slices.Sorted(maps.Keys(records))
 	most := int(slices.Max(slices.Collect(maps.Values(records))))
 	who := "Group " + groups[0] + " has"
@@ -110,14 +129,14 @@ func (c lossCause) groupProblem(records map[string]int64, limits *RetentionRisk)
 	switch c.kind {
 	case recordsLost:
 		p.What = fmt.Sprintf("%s lost %s of topic %s to retention or DeleteRecords. %s", who, amount, c.topic, countNote)
-		p.Do = fmt.Sprintf("Start the consumers, which go on as auto.offset.reset says, or accept the loss with `gracchus group "+
-			"reset-offsets GROUP --topic %s --shift-by 0 --execute`. If nobody needs a group, run `gracchus group delete GROUP`.", c.topic)
+		p.Do = fmt.Sprintf("Start the consumers, which go on as auto.offset.reset says, or %s. "+
+			"If nobody needs a group, run `gracchus group delete GROUP`.", l.howToAccept(c.topic, groups))
 	case recordsSkipped:
 		p.What = fmt.Sprintf("%s skipped %s of topic %s that retention or DeleteRecords had removed. %s", who, amount, c.topic, countNote)
 		p.Do = "Send the missing records again, and raise the topic's retention. With auto.offset.reset=latest, the consumers have also " +
 			"skipped records that are still there: read them with `gracchus group reset-offsets`. This warning ends a day after the last skip."
 	default:
-		what, raise := c.nearLimit(limits)
+		what, raise := c.nearLimit(l.limits[c.topic])
 		p.Check = CheckGroupNearRetention
 		p.What = fmt.Sprintf("%s %s %s", who, amount, what)
 		p.Do = "Start more consumers, run `gracchus group delete GROUP` if nobody needs a group, or " + raise

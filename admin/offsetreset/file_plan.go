@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
@@ -62,6 +63,9 @@ func (f *File) Plan(ctx context.Context, client *kgo.Client, g admin.Group, comm
 			plan.Unset = append(plan.Unset, o)
 		}
 	}
+	if err := checkMayUnset(ctx, client, g, plan.Unset); err != nil {
+		return FilePlan{}, fmt.Errorf("%s: %w", f.Name, err)
+	}
 	if len(outside) > 0 {
 		plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s has offsets outside the log, which become its start or its end: %s",
 			f.Name, text.List(outside, maxNames)))
@@ -71,6 +75,21 @@ func (f *File) Plan(ctx context.Context, client *kgo.Client, g admin.Group, comm
 			"set that with --topic", text.List(kept, maxNames)))
 	}
 	return plan, nil
+}
+
+// checkMayUnset returns an error if offsets are to be deleted, and the user lacks the right. The deletion comes after the other
+// offsets are set, so its refusal would leave the group half reset.
+func checkMayUnset(ctx context.Context, client *kgo.Client, g admin.Group, unset []Offset) error {
+	if !slices.ContainsFunc(unset, func(o Offset) bool { return o.Offset != nil }) {
+		return nil
+	}
+	// A request without topics deletes nothing. The broker checks the right first, whatever the type of the group.
+	resp, err := (&kmsg.OffsetDeleteRequest{Group: g.Name}).RequestWith(ctx, client)
+	if err != nil || resp.ErrorCode != kerr.GroupAuthorizationFailed.Code {
+		return nil // the deletion itself reports other failures
+	}
+	return &explain.Error{Err: kerr.GroupAuthorizationFailed, Text: fmt.Sprintf("deleting the offsets that are null in the file needs the "+
+		"right Delete on group %s; get that right, or give these entries a number", g.Name)}
 }
 
 // topicsThatKeepOffsets returns the topics in which a group still has an offset after the entries are applied.

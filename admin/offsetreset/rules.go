@@ -53,13 +53,17 @@ func StateWarning(g admin.Group) string {
 		"To start afresh, also delete the local state of its instances, and its internal topics: %s", g.Name, text.List(topics, 10))
 }
 
-// Warnings warns if a reset will not do what the user probably expects: the target time is in the future, or the target offset is
-// outside some logs. plan has the new offset of each partition.
+// Warnings warns if a reset will not do what the user probably expects: the target time is in the future, a shift has no offset to start
+// from, or the target offset is outside some logs. plan has the new offset of each partition.
 func Warnings(target Target, plan []Offset, now time.Time) (warnings []string) {
 	if target.At != nil && timetext.IsFuture(*target.At, now) {
 		warnings = append(warnings, fmt.Sprintf("%s is in the future (a time without a zone is in UTC), "+
 			"so the group skips all records before it",
 			target.At.UTC().Format(time.RFC3339)))
+	}
+	if n := countWithoutOffset(target, plan); n > 0 {
+		warnings = append(warnings, fmt.Sprintf("the group has no offset in %s, so the new one is counted from the end there; "+
+			"to leave a partition out, name the others, as in --topic orders:0,2", text.Count(n, "partition")))
 	}
 	outside := 0 // the partitions whose log lacks the target offset, so that the plan has another one
 	for _, p := range plan {
@@ -72,4 +76,14 @@ func Warnings(target Target, plan []Offset, now time.Time) (warnings []string) {
 			*target.Offset, text.Count(outside, "partition")))
 	}
 	return warnings
+}
+
+// countWithoutOffset returns in how many partitions a shift starts at the end of the log, for lack of an offset.
+func countWithoutOffset(target Target, plan []Offset) (n int) {
+	for _, p := range plan {
+		if target.Shift != nil && p.Offset == nil {
+			n++
+		}
+	}
+	return n
 }

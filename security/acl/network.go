@@ -43,7 +43,7 @@ func networkAdvice(host string) error {
 	text, _, _ := strings.Cut(host, "/")
 	addr, err := netip.ParseAddr(text)
 	switch {
-	case err != nil:
+	case err != nil || strings.Contains(host, ","):
 		return errors.New("write one network such as 10.0.0.0/8 or 2001:db8::/32, without spaces, and IPv4 without leading zeros")
 	case addr.Is4In6(): // a client with such an address counts as an IPv4 client, so the network would be empty
 		return fmt.Errorf("write it as an IPv4 network, with the address %s and a prefix length of at most 32", addr.Unmap())
