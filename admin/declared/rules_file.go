@@ -210,7 +210,7 @@ func exportTopicRule(r *topicrules.Rule, settings map[string]string) *yaml.Node 
 			put(limits, ruleconfig.Max, newValue(b.Max))
 		}
 		putUnlessEmpty(limits, ruleconfig.Values, newWords(b.Values))
-		if b.Subject == ruleconfig.Partitions || b.Subject == ruleconfig.Replicas {
+		if topicrules.IsCount(b.Subject) {
 			put(n, b.Subject, limits)
 		} else {
 			put(config, b.Subject, limits)

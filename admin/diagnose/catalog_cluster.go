@@ -174,7 +174,7 @@ var (
 		"Change the topics, or name them in the rule's `except`.")
 	CheckUnenforcedRules = ruleChecks.add("unenforced-rules", onlyWarning,
 		"The cluster has rules, and a running broker knows none, as with Kafka.",
-		"Run a current release of Gracchus on that broker, and rely on ACLs until then.")
+		"Replace or upgrade that broker, and rely on ACLs until then.")
 	CheckBrokenRule = ruleChecks.add("broken-rule", onlyWarning,
 		"A stored rule has a mistake, so it refuses all changes of its topics. `check-migration` reports it too.",
 		"Correct or remove it with `gracchus config alter broker --default`.")

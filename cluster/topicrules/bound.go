@@ -32,7 +32,7 @@ func splitBoundKey(key string) (subject, limit string, err error) {
 	}
 	subject, limit = key[:dot], key[dot+1:]
 	isRange := limit == ruleconfig.Min || limit == ruleconfig.Max
-	if isCount(subject) && isRange {
+	if IsCount(subject) && isRange {
 		return subject, limit, nil
 	}
 	setting, isSetting := strings.CutPrefix(subject, ruleconfig.ConfigPrefix)
@@ -48,7 +48,8 @@ func splitBoundKey(key string) (subject, limit string, err error) {
 	return setting, limit, nil
 }
 
-func isCount(subject string) bool {
+// IsCount reports whether a subject is the partitions or the replicas, and not a setting.
+func IsCount(subject string) bool {
 	return subject == ruleconfig.Partitions || subject == ruleconfig.Replicas
 }
 
@@ -86,7 +87,7 @@ func (b *Bound) checkValue(value string) error {
 	if value == "" {
 		return errors.New("a value is empty; to remove the limit, remove its setting")
 	}
-	if !isCount(b.Subject) {
+	if !IsCount(b.Subject) {
 		return config.CheckTopicValues(map[string]string{b.Subject: value})
 	}
 	n, err := strconv.ParseInt(value, 10, 32)

@@ -54,7 +54,7 @@ func (r *Rule) violations(c Change) (found []Violation) {
 		}
 		_, isOwn := c.To.Overrides[b.Subject]
 		found = append(found, Violation{
-			Rule: r.Name, Subject: b.Subject, Value: b.show(value), Allowed: b.Allowed(), IsDefault: !isOwn && !isCount(b.Subject),
+			Rule: r.Name, Subject: b.Subject, Value: b.show(value), Allowed: b.Allowed(), IsDefault: !isOwn && !IsCount(b.Subject),
 		})
 	}
 	return found
