@@ -101,6 +101,8 @@ func (s *settingsInEffect) inheritedByBroker(name string, forAll bool) string {
 			case layer.Name == name && (isOfBroker || forAll && isOfCluster): // this is the value that changes
 			case layer.Null:
 				return hiddenValue + " (inherited)"
+			case layer.Value == "":
+				return noValue
 			case layer.Name == name:
 				return layer.Value + " (inherited)"
 			default:

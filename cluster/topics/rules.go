@@ -124,13 +124,16 @@ func (m *Manager) CheckTrim(ctx context.Context, names []string) []error {
 	}
 	errs := make([]error, len(names))
 	for i, name := range names {
-		_, exists := m.view.Snapshot().Topic(name)
-		if !exists || rules.Protector(name) == nil {
+		// The view cannot show that a topic is absent, because a broker can lead a partition before its view has the topic.
+		if protocol.ValidateTopicName(name) != nil || rules.Protector(name) == nil {
 			continue
 		}
-		// Without its overrides, the topic does not count as a repartition topic. So an error leaves it protected.
-		overrides, _ := m.zk.Configs.Get(ctx, zkmeta.TopicConfig(name))
-		errs[i] = rules.CheckTrim(topicrules.Topic{Name: name, Overrides: overrides})
+		t := topicrules.Topic{Name: name}
+		if topicrules.IsRepartitionName(name) {
+			// Without its overrides, the topic does not count as a repartition topic. So an error leaves it protected.
+			t.Overrides, _ = m.zk.Configs.Get(ctx, zkmeta.TopicConfig(name))
+		}
+		errs[i] = rules.CheckTrim(t)
 		m.logRefusal("refused to delete records", name, errs[i])
 	}
 	return errs

@@ -87,6 +87,7 @@ func (c *ruled) forTopic(topic string, settings ...string) error {
 
 func (c *ruled) create(topic string, partitions int32, replicas int16) error {
 	resp, err := c.admin.CreateTopic(c.T.Context(), partitions, replicas, nil, topic)
+	synctest.Wait() // only the controller is sure to know the topic yet
 	return withText(err, resp.ErrMessage)
 }
 
@@ -232,6 +233,8 @@ func TestProtectedTopicKeepsItsRecords(t *testing.T) {
 		c.refused(c.forAll("log.retention.ms"), "from -1 to 604800000")
 		c.ok(c.trim("other"))
 		c.ok(c.delete("other"))
+		c.ok(c.forAll("r.topics=orders|new"))
+		c.refused(c.parts().Topics.CheckTrim(c.T.Context(), []string{"new"})[0], "protects the topic 'new'") // no view has it
 
 		starts, err := c.admin.ListStartOffsets(c.T.Context(), "orders")
 		c.ok(cmp.Or(err, starts.Error()))
