@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/gracchus-mq/gracchus/cluster/topicrules"
 	"github.com/gracchus-mq/gracchus/config/ruleconfig"
@@ -69,7 +68,7 @@ func RuleViolations(found map[string][]topicrules.Violation) []Problem {
 			Level: Warning,
 			Check: CheckRuleViolation,
 			What: fmt.Sprintf("%s the rule %s: %s must be %s, but topic %s.",
-				number(topics, "topic breaks", "topics break"), b.rule, b.subject, strings.TrimPrefix(b.allowed, "only "), first[b]),
+				number(topics, "topic breaks", "topics break"), b.rule, b.subject, b.allowed, first[b]),
 			Do: fmt.Sprintf("%s, or name %s in %s.", b.remedy(), text.Plural(topics, "the topic", "the topics"),
 				ruleconfig.Setting(b.rule, ruleconfig.Except)),
 		}

@@ -7,7 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cluster/topicrules"
-	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
 // rulesPage is what rules_page.templ shows: the rules for topics.
@@ -60,7 +59,7 @@ func (r *request) topicRules(topic string) (t topicRules, notes []string) {
 	if err != nil && !admin.IsDenial(err) { // most users of a topic have no rights on the cluster
 		notes = []string{"The rules for topics are missing: " + explain(err) + "."}
 	}
-	t.Covering = lists.Filter(rules.Rules, func(rule *topicrules.Rule) bool { return rule.Covers(topic) })
+	t.Covering = rules.Covering(topic)
 	t.Protector = rules.Protector(topic)
 	return t, notes
 }

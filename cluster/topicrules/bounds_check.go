@@ -18,7 +18,7 @@ type Violation struct {
 	Rule      string
 	Subject   string
 	Value     string
-	Allowed   string // see Bound.Allowed
+	Allowed   string // what the value must be, such as "at least 3" or "delete"
 	IsDefault bool   // the topic inherits the value from the brokers
 }
 
@@ -28,12 +28,12 @@ func (v Violation) String() string {
 	if v.IsDefault {
 		value = "the brokers' default " + value
 	}
-	return fmt.Sprintf("%s must be %s, and not %.100s", v.Subject, strings.TrimPrefix(v.Allowed, "only "), value)
+	return fmt.Sprintf("%s must be %s, and not %.100s", v.Subject, v.Allowed, value)
 }
 
 // Violations returns all values of an existing topic that break a bound. It leaves out broken rules.
 func (s *Set) Violations(t Topic) (found []Violation) {
-	for _, r := range s.covering(t.Name) {
+	for _, r := range s.Covering(t.Name) {
 		if r.Err == nil {
 			found = append(found, r.violations(Change{To: t})...)
 		}
@@ -54,7 +54,11 @@ func (r *Rule) violations(c Change) (found []Violation) {
 		}
 		_, isOwn := c.To.Overrides[b.Subject]
 		found = append(found, Violation{
-			Rule: r.Name, Subject: b.Subject, Value: b.show(value), Allowed: b.Allowed(), IsDefault: !isOwn && !IsCount(b.Subject),
+			Rule:      r.Name,
+			Subject:   b.Subject,
+			Value:     b.show(value),
+			Allowed:   strings.TrimPrefix(b.Allowed(), "only "),
+			IsDefault: !isOwn && !IsCount(b.Subject),
 		})
 	}
 	return found
@@ -77,7 +81,7 @@ func (s *Set) CheckBounds(c Change) error {
 		return nil
 	}
 	var sentences []string
-	for _, r := range s.covering(c.To.Name) {
+	for _, r := range s.Covering(c.To.Name) {
 		if r.Err != nil {
 			return r.refuseAsBroken(c.To.Name)
 		}

@@ -29,8 +29,7 @@ func (t Topic) hasAllowedName(pattern Pattern) bool {
 
 // isOfQueue reports whether the topic is a dead letter topic that is named after its queue.
 func (t Topic) isOfQueue() bool {
-	takesDeadLetters := strings.EqualFold(strings.TrimSpace(t.Overrides[groupconfig.TopicEnable]), "true")
-	return takesDeadLetters && strings.HasPrefix(t.Name, groupconfig.DefaultDeadLetterPrefix)
+	return groupconfig.TakesDeadLetters(t.Overrides) && strings.HasPrefix(t.Name, groupconfig.DefaultDeadLetterPrefix)
 }
 
 // streamsSettings are the settings that Kafka Streams chooses for its internal topics.

@@ -35,6 +35,16 @@ type Rule struct {
 // Parse returns the rules in the dynamic configuration for all brokers. It ignores the other settings.
 func Parse(settings map[string]string) *Set {
 	s := &Set{}
+	byRule := groupByRule(settings)
+	for _, name := range slices.Sorted(maps.Keys(byRule)) {
+		s.Rules = append(s.Rules, parseRule(name, byRule[name]))
+	}
+	s.Names, s.NamesErr = parseNamePattern(settings)
+	return s
+}
+
+// groupByRule returns the values of each rule by their keys.
+func groupByRule(settings map[string]string) map[string]map[string]string {
 	byRule := map[string]map[string]string{}
 	for setting, value := range settings {
 		if !strings.HasPrefix(setting, ruleconfig.Prefix) {
@@ -46,17 +56,19 @@ func Parse(settings map[string]string) *Set {
 		}
 		byRule[name][key] = strings.TrimSpace(value)
 	}
-	for _, name := range slices.Sorted(maps.Keys(byRule)) {
-		s.Rules = append(s.Rules, parseRule(name, byRule[name]))
+	return byRule
+}
+
+func parseNamePattern(settings map[string]string) (Pattern, error) {
+	text := strings.TrimSpace(settings[ruleconfig.NamePattern])
+	if text == "" {
+		return Pattern{}, nil
 	}
-	if text := strings.TrimSpace(settings[ruleconfig.NamePattern]); text != "" {
-		var err error
-		s.Names, err = parsePattern(text)
-		if err != nil {
-			s.NamesErr = fmt.Errorf("%s: %w", ruleconfig.NamePattern, err)
-		}
+	pattern, err := parsePattern(text)
+	if err != nil {
+		return pattern, fmt.Errorf("%s: %w", ruleconfig.NamePattern, err)
 	}
-	return s
+	return pattern, nil
 }
 
 // IsEmpty reports whether the cluster has neither rules nor a name pattern.
@@ -75,30 +87,23 @@ func CheckEdit(before, after map[string]string, edited []string) error {
 			changed[name] = true
 		}
 	}
-	if n := countRules(after); n > MaxRules && n > countRules(before) {
+	byRule := groupByRule(after)
+	if n := len(byRule); n > MaxRules && n > len(groupByRule(before)) {
 		return fmt.Errorf("a cluster can have %d rules, and not %d; let one pattern cover several topics", MaxRules, n)
 	}
-	s := Parse(after)
-	for _, r := range s.Rules {
-		if r.Err != nil && changed[r.Name] {
-			return r.Err
+	for _, name := range slices.Sorted(maps.Keys(byRule)) {
+		if !changed[name] {
+			continue
+		}
+		if err := parseRule(name, byRule[name]).Err; err != nil {
+			return err
 		}
 	}
-	if slices.Contains(edited, ruleconfig.NamePattern) {
-		return s.NamesErr
+	if !slices.Contains(edited, ruleconfig.NamePattern) {
+		return nil
 	}
-	return nil
-}
-
-func countRules(settings map[string]string) int {
-	names := map[string]bool{}
-	for setting := range settings {
-		if strings.HasPrefix(setting, ruleconfig.Prefix) {
-			name, _ := ruleconfig.Split(setting)
-			names[name] = true
-		}
-	}
-	return len(names)
+	_, err := parseNamePattern(after)
+	return err
 }
 
 var validName = lazyregexp.New(`^[A-Za-z0-9_-]{1,64}$`)
@@ -167,8 +172,8 @@ func (s *Set) Covers(topic string) bool {
 	return slices.ContainsFunc(s.Rules, func(r *Rule) bool { return r.Covers(topic) })
 }
 
-// covering returns the rules that cover a topic.
-func (s *Set) covering(topic string) (rules []*Rule) {
+// Covering returns the rules that cover a topic.
+func (s *Set) Covering(topic string) (rules []*Rule) {
 	for _, r := range s.Rules {
 		if r.Covers(topic) {
 			rules = append(rules, r)

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config/ruleconfig"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/internal/text"
@@ -181,6 +182,9 @@ func TestBoundsHoldOnEveryWayIn(t *testing.T) {
 		c.refused(cmp.Or(err, validated.Error()), "")
 		c.fails(c.create("orders", 9, 1), kerr.TopicAlreadyExists, "")
 		c.ok(c.create("a", 2, 3))
+		own := topics.CreateRequest{Name: "Own", Partitions: 1, ReplicationFactor: 1, ByBroker: true}
+		const validateOnly = true
+		c.ok(c.parts().Topics.Create(ctx, []topics.CreateRequest{own}, 0, validateOnly)[0].Err)
 
 		automatic := &kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("auto")}}}
 		metadata, err := automatic.RequestWith(ctx, c.client)
