@@ -13,7 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
-// The epochs with which a member joins and leaves.
 const (
 	joinEpoch  = 0
 	leaveEpoch = -1
@@ -118,7 +117,6 @@ func (g *assignedGroup) disconnect() {
 	}
 }
 
-// shrinkTo lets the last members leave.
 func (g *assignedGroup) shrinkTo(members int) (err error) {
 	for _, m := range g.members[members:] {
 		err = errors.Join(err, m.leave())
@@ -158,7 +156,6 @@ func (g *assignedGroup) confirmStable() error {
 	return nil
 }
 
-// sweep sends one heartbeat for each member, one after the other.
 func (g *assignedGroup) sweep() error {
 	for _, m := range g.members {
 		if err := m.heartbeat(); err != nil {

@@ -37,7 +37,6 @@ type roll struct {
 	down     time.Duration // from a stop to the start
 }
 
-// stop returns when a member stops.
 func (r roll) stop(index int) time.Duration { return time.Duration(index/r.together) * r.every }
 
 // restart lets each member leave, and join again with a new id. It returns the time from the last start until the group is stable.

@@ -8,7 +8,6 @@ import (
 	"time"
 )
 
-// The cells of assignmentScenario.
 const (
 	formingCell = "100 members form a group"
 	oneMoreCell = "one more member joins 1,000"

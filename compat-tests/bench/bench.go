@@ -45,7 +45,6 @@ type bench struct {
 // withPeers reports whether this run measures other products.
 func (b *bench) withPeers() bool { return slices.Contains(b.brokers, kafka) }
 
-// builds returns the builds of Gracchus that this run measures.
 func (b *bench) builds() []string {
 	return slices.DeleteFunc(slices.Clone(b.brokers), func(subject string) bool { return subject == kafka })
 }
@@ -86,7 +85,6 @@ func (b *bench) TempDir() string {
 	return dir
 }
 
-// Cleanup registers a function to call after the scenario, or on a signal.
 func (b *bench) Cleanup(f func()) { b.cleanups.add(f) }
 
 // cleanups are the functions that stop a scenario's processes and remove its files.
@@ -187,7 +185,6 @@ func (b *bench) endOnSignal() (undo func()) {
 	}
 }
 
-// showLogs shows the last lines of the running brokers' logs.
 func (b *bench) showLogs() {
 	for subject, c := range b.running {
 		for i, broker := range c {

@@ -40,7 +40,6 @@ var properties = []string{
 // broker, which is a cluster of one.
 type cluster []*harness.Broker
 
-// clusterSize is the number of brokers that startCluster starts.
 const clusterSize = 3
 
 // addr is the address that clients connect to first. They find the other brokers through it.
@@ -71,7 +70,6 @@ func (c cluster) memory() (sum memory, err error) {
 	return sum, nil
 }
 
-// ended reports whether any of the brokers has ended.
 func (c cluster) ended() bool {
 	return slices.ContainsFunc(c, func(b *harness.Broker) bool { return b.Ended() })
 }
@@ -93,12 +91,10 @@ func (c cluster) destroy() {
 	}
 }
 
-// options are those of a measured broker with more properties.
 func (b *bench) options(more ...string) harness.Options {
 	return harness.Options{Properties: slices.Concat(properties, more), Measured: true}
 }
 
-// binary returns the program of a build of Gracchus.
 func (b *bench) binary(subject string) string {
 	if subject == earlier {
 		return b.against
@@ -143,7 +139,6 @@ func (b *bench) launch(subject string, o harness.Options) *harness.Broker {
 	return harness.StartGracchus(b, o)
 }
 
-// startAll starts one broker of each kind that is compared.
 func (b *bench) startAll() map[string]cluster {
 	for _, subject := range b.brokers {
 		b.progress.say("starting " + subject)
@@ -201,7 +196,6 @@ func (b *bench) zookeeper() string {
 	return harness.ZooKeeper(b)
 }
 
-// startClusters starts one cluster of each kind that is compared.
 func (b *bench) startClusters(more ...string) error {
 	for _, subject := range b.brokers {
 		if _, err := b.startCluster(subject, more...); err != nil {
@@ -211,13 +205,11 @@ func (b *bench) startClusters(more ...string) error {
 	return nil
 }
 
-// topic returns a new topic name.
 func (b *bench) topic() string {
 	b.made++
 	return fmt.Sprintf("bench-%d", b.made)
 }
 
-// group returns a new group name.
 func (b *bench) group() string {
 	b.made++
 	return fmt.Sprintf("bench-group-%d", b.made)

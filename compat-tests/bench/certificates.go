@@ -35,5 +35,4 @@ func newCertificates(t harness.TB) *certificates {
 	return c
 }
 
-// client lets a Kafka client connect by TLS.
 func (c *certificates) client() kgo.Opt { return kgo.DialTLSConfig(c.config) }

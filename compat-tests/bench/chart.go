@@ -18,7 +18,6 @@ type chartBar struct {
 	value   float64 // NaN if it was not measured, or if the JVM was not warm
 }
 
-// chartRows returns the main comparisons with Kafka.
 func chartRows(all []comparison, waits Measured) []chartRow {
 	crash := chartRow{title: "No writes after kill -9 of one of three brokers", unit: "s"}
 	for _, subject := range overviewSubjects {

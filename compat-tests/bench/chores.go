@@ -17,7 +17,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
-// The cells of backgroundScenario.
 const (
 	coldBacklog = "a backlog is read from the disk"
 	compacting  = "a topic is compacted"
@@ -43,7 +42,6 @@ type episode struct {
 	work, cleanUp func() error
 }
 
-// nextEpisode prepares an episode.
 type nextEpisode func() (episode, error)
 
 func chores() []chore {
@@ -54,7 +52,6 @@ func chores() []chore {
 	}
 }
 
-// fillBacklog produces the data of a chore.
 func fillBacklog(b *bench, addr, topic string, more ...kgo.Opt) (records int64, err error) {
 	l := load{record: 1 << 10, batch: 256 << 10, codec: "none", acks: "all", bytes: b.scale.backlog}
 	_, err = produce(addr, topic, l, b.payload.values(l.record), more...)
@@ -90,7 +87,6 @@ func startColdReads(b *bench, subject, topic string) (nextEpisode, error) {
 	}, err
 }
 
-// evict removes a file from the page cache.
 func evict(name string) error {
 	file, err := os.Open(name)
 	if err != nil {
@@ -176,8 +172,8 @@ func compact(addr, topic, segment string, size int64) error {
 	return fmt.Errorf("%s is not compacted after %v", segment, loadLimit)
 }
 
-// startCatchUps lets the third broker copy what the others got while it was stopped. It also follows the
-// partition of the foreground.
+// startCatchUps lets the third broker replicate what the others got while it was stopped. It also follows the partition of the
+// foreground.
 func startCatchUps(b *bench, subject, topic string) (nextEpisode, error) {
 	c, err := b.startClusterAt(harness.ZooKeeper(b), subject, 1)
 	if err != nil {
@@ -206,7 +202,6 @@ func startCatchUps(b *bench, subject, topic string) (nextEpisode, error) {
 	}, c.createLedByFirst(topic)
 }
 
-// createLedByFirst creates a topic with one partition on three brokers.
 func (c cluster) createLedByFirst(topic string) error {
 	w, err := dial(c.addr()) // the first broker is the controller, because it started first
 	if err != nil {

@@ -16,7 +16,6 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// command is a parsed command line.
 type command struct {
 	name         string // run, list, tables, report, help
 	scale        scale
@@ -101,7 +100,6 @@ func parse(args []string) (command, error) {
 	return c, nil
 }
 
-// hasOnly reports whether the command has no other scenarios than these.
 func (c command) hasOnly(allowed ...string) bool {
 	return !slices.ContainsFunc(c.scenarios, func(s scenario) bool { return !slices.Contains(allowed, s.name) })
 }
@@ -141,7 +139,6 @@ bench tables [SCENARIO|group|relay|mirror|cluster...]
 bench report
 `
 
-// run carries out a command line.
 func run(args []string, out *os.File) error {
 	c, err := parse(args)
 	if err != nil {

@@ -39,7 +39,6 @@ var equalWorks = []equalWork{
 // withSetting names the second rows of a cell, which compare equal work.
 func withSetting(cell, setting string) string { return cell + ", " + setting }
 
-// comparisons returns all comparisons of some scenarios.
 func comparisons(r *Results, chosen []scenario) (all []comparison) {
 	for _, s := range chosen {
 		for _, c := range r.of(s.name).Cells {
@@ -132,7 +131,6 @@ func (c comparison) cost() float64 {
 	return median(c.ratios)
 }
 
-// lost reports whether the other subject wins.
 func (c comparison) lost() bool { return c.cost() > 1 }
 
 // lostEachRound tells a clear loss from one that may be noise. The comparison must have ratios.

@@ -11,7 +11,6 @@ const (
 	grown              = "grown MB"
 )
 
-// connectionsCell is the only cell of its scenario.
 const connectionsCell = "idle connections"
 
 // connectionsScenario measures the cost of connections that are idle after the client's first

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// reading describes how a consumer reads.
 type reading struct {
 	load
 	fetch int // largest number of bytes in one request

@@ -11,7 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
-// offsetsPartitions is the number of partitions of __consumer_offsets.
 const offsetsPartitions = 50
 
 // offsetsPartition returns the partition that stores the offsets of a group. It follows from
@@ -113,7 +112,6 @@ func (w *wire) insist(ask func() (code int16, err error)) (err error) {
 	return err
 }
 
-// groupNames returns n group names.
 func groupNames(prefix string, n int) []string {
 	names := make([]string, n)
 	for i := range names {

@@ -39,7 +39,6 @@ func (l *countingLink) pass(client net.Conn, to string) {
 
 func (l *countingLink) inBothDirections() int64 { return l.toServer.Load() + l.fromServer.Load() }
 
-// byteCounter counts the bytes that are written to it.
 type byteCounter struct{ atomic.Int64 }
 
 func (c *byteCounter) Write(p []byte) (int, error) {

@@ -52,7 +52,6 @@ type crowd struct {
 	lastProgress time.Time   // when a request last became due or was acknowledged
 }
 
-// openCrowd connects all clients.
 func openCrowd(topic crowdTopic, l crowdLoad) (_ *crowd, err error) {
 	c := &crowd{load: l, poller: -1, timer: -1, buffer: make([]byte, 1<<20)}
 	defer func() {
@@ -119,7 +118,6 @@ func (c *crowd) close() {
 	c.sockets, c.timer, c.poller = nil, -1, -1
 }
 
-// period is the time between two requests of one producer.
 func (c *crowd) period() time.Duration {
 	if c.load.rate == 0 {
 		return 0

@@ -50,14 +50,12 @@ func openCrowdConsumer(topic crowdTopic, first, n int, sessionless bool) (*crowd
 	return c, err
 }
 
-// ask adds the offset of a partition to the next fetch.
 func (c *crowdConsumer) ask(partition int32) {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, c.offsets[partition-c.first], 1<<20
 	c.topic[0].Partitions = append(c.topic[0].Partitions, p)
 }
 
-// askAll makes the next fetch list all partitions.
 func (c *crowdConsumer) askAll() {
 	c.topic[0].Partitions = c.topic[0].Partitions[:0]
 	for i := range c.offsets {

@@ -47,7 +47,6 @@ type crowdProducer struct {
 	due   []time.Time   // of the requests without an answer; the first one is sent
 }
 
-// openCrowdProducer connects a producer for n partitions from first on.
 func openCrowdProducer(topic crowdTopic, batch []byte, first, n int) (*crowdProducer, error) {
 	w, err := dial(topic.addr)
 	if err != nil {

@@ -89,7 +89,6 @@ func serveFloor(args []string) error {
 	}
 }
 
-// converse handles one conversation.
 func converse(conn net.Conn, file int, buffer []byte, s *floorServer) error {
 	owned, err := blocking(conn)
 	if err != nil {

@@ -13,7 +13,6 @@ import (
 	"time"
 )
 
-// floor is the running floor process.
 type floor struct {
 	cmd   *exec.Cmd
 	stdin io.Closer

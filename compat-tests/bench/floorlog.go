@@ -94,7 +94,6 @@ func (l *floorLog) from(offset int64, limit int) (file *os.File, at int64, n int
 	return l.files[b.file], b.at, n
 }
 
-// end is the offset after the last record.
 func (l *floorLog) end() int64 {
 	if len(l.batches) == 0 {
 		return 0

@@ -22,7 +22,6 @@ type floorRelay struct {
 	waits   *floorWait // the fetch that waits for new records
 }
 
-// floorWait is a fetch that waits for new records.
 type floorWait struct {
 	floorRequest
 	fetch *kmsg.FetchRequest

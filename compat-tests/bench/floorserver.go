@@ -18,7 +18,6 @@ import (
 // clients send before they fetch or produce. Each connection has a thread that blocks in reads
 // and sends.
 
-// floorPartition is the served partition.
 type floorPartition interface {
 	end() int64
 	// fetch sends the records for a request of this one partition, now or later.
@@ -28,7 +27,6 @@ type floorPartition interface {
 	close()
 }
 
-// servedPartition is a partition with the name of its topic.
 type servedPartition struct {
 	floorPartition
 	topic string
@@ -42,7 +40,6 @@ type floorServer struct {
 	tls       *tlsFloor // for new TLS connections; nil before the first
 }
 
-// put replaces the served partition.
 func (s *floorServer) put(topic string, p floorPartition) {
 	if before := s.partition.Swap(&servedPartition{p, topic}); before != nil {
 		before.close()

@@ -145,7 +145,6 @@ func (m *member) commitWhile(more func() bool) (took []float64, err error) {
 	return took, nil
 }
 
-// commit commits offsets.
 func (w *wire) commit(request *kmsg.OffsetCommitRequest) error {
 	answer, err := w.ask(request)
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The cells of groupLoadScenario.
 const (
 	startWithout = "start without committed offsets"
 	startWith    = "start with committed offsets"
@@ -85,7 +84,6 @@ func loadOnce(b *bench, subject string, groups []string, offsets int) (Values, e
 	return values, nil
 }
 
-// commitAll commits an offset of each partition of a topic for each group.
 func commitAll(addr, topic string, groups []string) error {
 	return together(loadClients, func(client int) error {
 		w, err := dial(addr)

@@ -6,7 +6,6 @@ import (
 	"time"
 )
 
-// The cells of groupMembersScenario.
 const (
 	joining      = "members join a group at once"
 	heartbeating = "members send heartbeats"
@@ -58,7 +57,6 @@ func joinMany(b *bench, c cluster, topic string) error {
 	return errors.Join(together(len(all.members), func(i int) error { return all.members[i].heartbeat() }), all.leave())
 }
 
-// joinOnce lets members join a new group.
 func joinOnce(b *bench, c cluster, topic string) (Values, error) {
 	all, err := openConsumers(c.addr(), topic, []string{b.group()}, b.scale.joining)
 	if err != nil {

@@ -81,7 +81,6 @@ func worst(all []comparison) (found []headline) {
 	return found
 }
 
-// headlineTable returns a table with a row for each headline.
 func headlineTable(all []comparison, shown []headline) string {
 	var rows [][]string
 	for _, h := range shown {
@@ -125,7 +124,6 @@ func roughly(v float64) string {
 	return strconv.FormatFloat(r, 'f', -1, 64)
 }
 
-// significant rounds a value to a number of significant digits.
 func significant(v float64, digits int) float64 {
 	r, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'e', digits-1, 64), 64) // it parses what FormatFloat writes
 	return r

@@ -39,7 +39,6 @@ func (t jvmTime) shareSince(before jvmTime) float64 {
 	return 100 * float64(t.compilers-before.compilers) / float64(max(1, t.all-before.all))
 }
 
-// jvmTimes reads the times of each broker.
 func (c cluster) jvmTimes() (times []jvmTime, err error) {
 	times = make([]jvmTime, len(c))
 	for i, pid := range c.pids() {

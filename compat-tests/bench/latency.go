@@ -26,7 +26,6 @@ const (
 	cpuUsRecord = "cpu µs/record"
 )
 
-// latencyCell is the only cell of its scenario.
 const latencyCell = "2,000 records a second"
 
 // latencyScenario measures the time from when a record is due to be sent until a consumer has
@@ -53,7 +52,6 @@ func latencyRounds(b *bench, name string, turns []turn) error {
 	return b.measureLoad(name, cpuUsRecord, b.scale.rounds, turns)
 }
 
-// latencyOnce measures one turn with a new topic.
 func latencyOnce(b *bench, c cluster, rate int) (Values, error) {
 	topic := b.topic()
 	if err := createTopics(c.addr(), 1, topic); err != nil {

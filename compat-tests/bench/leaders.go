@@ -104,7 +104,6 @@ func (c cluster) untilLed(topics ...string) error {
 	return c.untilAll(settleLimit, topics, func(_ string, p kmsg.MetadataResponseTopicPartition) bool { return p.Leader > 0 })
 }
 
-// untilComplete waits until each broker knows all brokers.
 func (c cluster) untilComplete() error {
 	witnesses, err := c.witnesses()
 	if err != nil {
@@ -174,8 +173,6 @@ func electPreferred(ctx context.Context, admin *kadm.Client) error {
 	return err
 }
 
-// createReplicated creates topics in the running clusters. All brokers share the partitions of
-// each topic.
 func createReplicated(b *bench, topics []string, each int) error {
 	for _, subject := range b.brokers {
 		for i, topic := range topics {
@@ -188,7 +185,6 @@ func createReplicated(b *bench, topics []string, each int) error {
 	return nil
 }
 
-// led returns the number of partitions that a broker leads.
 func (c cluster) led(topics []string, id int) (n int, err error) {
 	witnesses, err := c[:1].witnesses()
 	if err != nil {

@@ -42,7 +42,6 @@ func startLightBroker(view *lightView, realAddr string) (*lightBroker, error) {
 	return l, nil
 }
 
-// change changes the view between two requests.
 func (l *lightBroker) change(do func(*lightView)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -76,7 +75,6 @@ func (l *lightBroker) serve(ctx context.Context, conn net.Conn) {
 	}
 }
 
-// respond reads a request, and returns the frame of the response.
 func (l *lightBroker) respond(s *scanner) ([]byte, error) {
 	size := s.Len() + s.unread
 	h, body, err := protocol.ParseRequestHeader(s.Rest())
@@ -166,7 +164,6 @@ func describeNoConfigs(version int16, s *scanner) (kmsg.Response, error) {
 	return response, nil
 }
 
-// passOn lets the real broker respond.
 func (l *lightBroker) passOn(s *scanner) (response []byte, err error) {
 	request, err := s.remainder()
 	if err != nil {

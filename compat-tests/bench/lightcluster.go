@@ -145,7 +145,6 @@ func (c *lightCluster) fault() error {
 	return nil
 }
 
-// untilInformed waits until the controller has told all light brokers everything.
 func (c *lightCluster) untilInformed() error {
 	waiting := c.light
 	return c.until(func() error {

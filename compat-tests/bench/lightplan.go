@@ -60,7 +60,6 @@ func (p *lightPlan) topicOf(name []byte, id [16]byte) (int, bool) {
 // leaderEpoch differs among partitions, so that a mix-up shows.
 func (p *lightPlan) leaderEpoch(number int) int32 { return int32(number % 7) }
 
-// hostedBy returns the numbers of the partitions with a replica on a broker.
 func (p *lightPlan) hostedBy(broker int32) (numbers []int) {
 	for number := range p.replicas {
 		if slices.Contains(p.replicas[number][:], broker) {

@@ -36,7 +36,6 @@ func (s *scanner) advance() bool {
 	return !s.Failed()
 }
 
-// refill fills the whole window.
 func (s *scanner) refill() {
 	if s.unread == 0 || s.Failed() {
 		return

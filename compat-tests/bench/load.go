@@ -25,7 +25,6 @@ func (l load) String() string {
 	return fmt.Sprintf("%s records, %s batches, %s, acks=%s", sizeName(l.record), sizeName(l.batch), l.codec, l.acks)
 }
 
-// sizeName formats a size for people.
 func sizeName(bytes int) string {
 	switch {
 	case bytes >= 1<<20:
@@ -165,7 +164,6 @@ func consume(addr, topic string, l load, opts ...kgo.Opt) (traffic, error) {
 // partitions on a busy machine.
 const adminLimit = 10 * time.Minute
 
-// withAdmin calls a function with an admin client.
 func withAdmin(addr string, do func(ctx context.Context, admin *kadm.Client) error) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr))
 	if err != nil {

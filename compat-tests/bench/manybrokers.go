@@ -10,7 +10,6 @@ import (
 // manyBrokers names the scenario that measures fail-over in a large cluster of real processes.
 const manyBrokers = "brokers"
 
-// The cases of that scenario, in their order.
 const (
 	idleEmptyCase       = "idle, no topic"
 	idleTopicCase       = "idle, with the topic"
@@ -87,7 +86,6 @@ func (t *manyBrokersTurn) measure() error {
 	return nil
 }
 
-// measureThree measures what an idle broker costs in a cluster of three.
 func (t *manyBrokersTurn) measureThree() error {
 	cases := []string{idleEmptyCase, idleTopicCase}
 	if !slices.ContainsFunc(cases, t.b.wants) {

@@ -1,6 +1,5 @@
 package main
 
-// The cells of manyClientsScenario.
 const (
 	flatOutProducers     = "1,000 producers without pauses"
 	manyProducers        = "1,000 producers"

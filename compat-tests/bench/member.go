@@ -99,7 +99,6 @@ func (c *consumers) leave() error {
 	return nil
 }
 
-// join joins the group as a new member and waits for the assignment.
 func (m *member) join() error {
 	request := kmsg.NewPtrJoinGroupRequest()
 	request.Group, request.ProtocolType = m.group, "consumer"

@@ -14,7 +14,6 @@ import (
 
 const mirrorCopy = "mirror-copy"
 
-// The cells of mirrorCopyScenario, besides latencyCell.
 const (
 	backlogCell   = "a backlog with lz4"
 	slowLinkCell  = "50 ms between the sites"

@@ -4,7 +4,6 @@ import "fmt"
 
 const mirrorIdle = "mirror-idle"
 
-// The cells of mirrorIdleScenario.
 const fewIdleCell, manyIdleCell = "1,000 idle partitions", "10,000 idle partitions"
 
 // idleMirrorPeriods makes a turn last a minute. Once in that time, a mirror asks for the ends of all partitions.

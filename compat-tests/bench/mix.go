@@ -11,7 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// The cells of mixScenario.
 const (
 	mixCell     = "5,000 records a second"
 	rollingCell = "rolling restart"

@@ -10,10 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// moveLatency is the name of a scenario.
 const moveLatency = "cluster-move-latency"
 
-// The cells of cluster-move and cluster-move-latency.
 const (
 	betweenBrokers  = "between brokers"
 	betweenDisks    = "between disks, until synced"
@@ -28,7 +26,8 @@ func moveScenario(b *bench) error {
 	if err != nil {
 		return err
 	}
-	// Gracchus syncs the copy before it deletes the original, and Kafka does not. So both count until the copy is on the disk.
+	// Gracchus syncs the future log before it deletes the old one, and Kafka does not. So both count until the future log is on
+	// the disk.
 	toOtherDisk := func(c cluster, topic string) error { return errors.Join(c.moveToOtherDisk(topic), writeBack(b)) }
 	for i, cell := range []struct {
 		name string

@@ -7,7 +7,6 @@ import (
 	"time"
 )
 
-// The operations of clients.
 const (
 	opProduce     = "produce"
 	opConsume     = "consume"
@@ -71,7 +70,6 @@ func (w *waitBook) open(now time.Time) {
 	clear(w.waits)
 }
 
-// complete notes the end of a step.
 func (w *waitBook) complete(s step, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -99,7 +99,6 @@ func (c *outageCluster) restart(id int) {
 	c.start(id)
 }
 
-// ask sends one request to a broker.
 func (c *outageCluster) ask(id int, request kmsg.Request) (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()

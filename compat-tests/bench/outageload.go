@@ -20,7 +20,6 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// The clients of an outage.
 const (
 	probeAll     = "probe"
 	probeOne     = "probe with acks=1"

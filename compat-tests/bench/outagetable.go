@@ -19,7 +19,6 @@ var (
 
 func outageCell(event, subject string) string { return event + ": " + brokerNames[subject] }
 
-// outageTable returns all results of the scenario outages.
 func outageTable(m Measured) string {
 	if len(m.Cells) == 0 {
 		return noOutages
@@ -78,7 +77,6 @@ func outageLine(c Cell, subject string) string {
 	return line
 }
 
-// outageColumns returns the columns of outageHeader.
 func outageColumns(c Cell, subject string) []string {
 	columns := []string{clusterWait(c, subject).String()}
 	for _, operation := range operations {

@@ -13,7 +13,6 @@ const (
 	cpuPerFetch  = "cpu µs/fetch"
 )
 
-// The cells of partitionsScenario.
 const (
 	creating   = "creating the partitions"
 	idleAlone  = "idle, no client"
@@ -26,7 +25,6 @@ const (
 // manyTopics is the number of topics that share the partitions equally.
 const manyTopics = 20
 
-// manyPartitions is a set of topics with the same number of partitions.
 type manyPartitions struct {
 	topics []string
 	each   int
@@ -34,7 +32,6 @@ type manyPartitions struct {
 
 func (p manyPartitions) count() int { return len(p.topics) * p.each }
 
-// partitionsScenario measures the cost of idle partitions.
 func partitionsScenario(b *bench) error {
 	many := manyPartitions{each: b.scale.partitions / manyTopics}
 	for range manyTopics {

@@ -14,7 +14,7 @@ type scale struct {
 	warmUp       time.Duration // the longest warm-up for one cell, for each JVM; 0 means that no subject warms up
 	every        int           // produce and consume measure every n-th load; 1 means all
 	heat         int64         // bytes in the small segments that heat Kafka's tiered storage
-	smallBatches int64         // bytes of values in a turn with batches of 16 KiB
+	smallBatches int64
 	largeBatches int64         // and of 1 MiB
 	short        int           // rounds with short turns, for small differences
 	latency      time.Duration // duration of a turn at a fixed rate
@@ -153,7 +153,6 @@ func some[T fmt.Stringer](s scale, all []T) []T {
 	return chosen
 }
 
-// selected returns the loads that --only selects.
 func selected[T fmt.Stringer](s scale, all []T) []T {
 	s.every = 1
 	return some(s, all)
@@ -365,7 +364,6 @@ func scenarios() []scenario {
 	}
 }
 
-// expected is the expected duration of a scenario at a scale, on two idle cores.
 func (s scenario) expected(at scale) time.Duration {
 	if at.name == "full" {
 		return s.full

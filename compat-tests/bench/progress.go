@@ -36,12 +36,10 @@ func newProgress(out io.Writer, now func() time.Time) *progress {
 	return p
 }
 
-// plan sets the expected durations of all scenarios.
 func (p *progress) plan(expected []time.Duration) {
 	p.ahead, p.begin = expected, p.now()
 }
 
-// enter begins the next scenario of the plan.
 func (p *progress) enter(scenario string, first bool) {
 	if !first {
 		p.expected += p.ahead[0]
@@ -109,7 +107,6 @@ func minutes(d time.Duration) string {
 	return fmt.Sprintf("%.0f min", d.Minutes())
 }
 
-// clip shortens a line to a number of characters.
 func clip(line string, width int) string {
 	runes := []rune(line)
 	if len(runes) <= width {

@@ -120,7 +120,6 @@ func (q *queue) sendNext(ctx context.Context, sender int, s slot, n int) error {
 	return q.send(ctx, sender, s.partition, values)
 }
 
-// turn measures the messages of one turn.
 func (q *queue) turn() (Values, error) {
 	written := int64(q.load.messages) * messageBytes
 	release, err := backFreeMemory(2*written + min(q.spare, 50*written))
@@ -235,7 +234,6 @@ func (q *queue) runWorker(ctx context.Context, worker int) error {
 	return q.rest(worker)
 }
 
-// handle checks and counts a delivered message.
 func (q *queue) handle(partition int32, value []byte) error {
 	now := time.Since(q.opened)
 	if len(value) != messageBytes {

@@ -17,7 +17,6 @@ import (
 // peerStartLimit is the time limit for the start of a peer.
 const peerStartLimit = 3 * time.Minute
 
-// rabbit is a running RabbitMQ.
 type rabbit struct {
 	*harness.Process
 	url string
@@ -46,7 +45,6 @@ func startRabbitMQ(b *bench) *rabbit {
 	return r
 }
 
-// writeFile writes a file and returns its path.
 func writeFile(b *bench, dir, name, content string) string {
 	file := filepath.Join(dir, name)
 	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(content), 0o600)); err != nil {
@@ -55,7 +53,6 @@ func writeFile(b *bench, dir, name, content string) string {
 	return file
 }
 
-// withChannel calls a function with a channel on a new connection.
 func (r *rabbit) withChannel(do func(*amqp.Channel) error) error {
 	conn, err := amqp.Dial(r.url)
 	if err != nil {

@@ -1,6 +1,5 @@
 package main
 
-// The subjects beside Gracchus in the scenarios of relay topics.
 const (
 	plainPath = "gracchus, plain" // the same batches, produced to an ordinary topic and consumed from it
 	rabbitMQ  = "RabbitMQ"
@@ -36,7 +35,7 @@ func relayTurns(b *bench, l relayLoad) []turn {
 	return append(turns, turn{plainPath, func() (Values, error) { return relayOnce(b, b.running[ours], l.plain()) }})
 }
 
-// routesScenario passes each message to three targets, and consumes it from each.
+// routesScenario forwards each message to three targets, and consumes it from each.
 func routesScenario(b *bench) error {
 	b.progress.at(0, 1, routesCell)
 	l := relayLoad{messages: b.scale.batchedMessages, senders: 1, batch: relayBatch, targets: len(patterns)}
@@ -68,7 +67,6 @@ func timersScenario(b *bench) error {
 	return besideRocketMQ(b, []relayCell{{timersAloneCell, alone}, {latenessCell, paced}, {timersCell, batched}})
 }
 
-// relayCell is a load with its name.
 type relayCell struct {
 	name string
 	load relayLoad

@@ -78,7 +78,7 @@ func dedupOnce(b *bench, ids int) (Values, error) {
 	if err := c.untilLedByOthers(failoverLimit, topics.targets, id); err != nil {
 		return nil, err
 	}
-	// The new leader must drop the oldest and the newest id, and pass on a new one.
+	// The new leader must drop the oldest and the newest id, and forward a new one.
 	if err := sendIDs(rest.addr(), topics.in, 0, 1); err != nil {
 		return nil, err
 	}

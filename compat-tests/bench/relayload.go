@@ -21,7 +21,7 @@ const (
 	earlyShare   = "early %" // only of peers: an early timer of ours fails the scenario
 )
 
-// relayLoad describes messages that are produced, passed on and consumed.
+// relayLoad describes messages that are produced, forwarded and consumed.
 type relayLoad struct {
 	messages int
 	senders  int           // each has its own connection
@@ -37,7 +37,6 @@ func (l relayLoad) plain() relayLoad {
 	return relayLoad{messages: l.messages, senders: l.senders, batch: l.batch}
 }
 
-// values returns the figures of a turn.
 func (l relayLoad) values(cpu time.Duration) Values {
 	return Values{cpuPer100k: cpu.Seconds() * 1e5 / float64(l.messages)}
 }
@@ -130,7 +129,6 @@ func createRelay(b *bench, c cluster, targets int, more map[string]string) (rela
 	return t, c.untilLed(t.in)
 }
 
-// relayOnce measures one turn of Gracchus with new topics.
 func relayOnce(b *bench, c cluster, l relayLoad) (Values, error) {
 	topics, err := createRelay(b, c, l.targets, nil)
 	if err != nil {
@@ -151,7 +149,6 @@ func relayOnce(b *bench, c cluster, l relayLoad) (Values, error) {
 	return measured, nil
 }
 
-// relayTurn sends the load, and receives it from each target.
 func relayTurn(b *bench, c cluster, topics relayTopics, l relayLoad) (Values, error) {
 	release, err := backFreeMemory(int64(2+l.targets)*int64(l.messages)*messageBytes + b.scale.spare)
 	if err != nil {
@@ -256,7 +253,6 @@ func action(verb string, id int) []kgo.RecordHeader {
 	return []kgo.RecordHeader{{Key: "relay.action", Value: []byte(verb)}, numberHeader("relay.id", int64(id))}
 }
 
-// sendBatch sends records together and waits for their acknowledgement.
 func sendBatch(ctx context.Context, client *kgo.Client, records []*kgo.Record) error {
 	var first kgo.FirstErrPromise
 	for _, r := range records {

@@ -151,7 +151,7 @@ func sendTimers(addr, topic string, timers int) error {
 	return first.Err()
 }
 
-// passOne sends a message without a delay, and waits for its copy.
+// passOne sends a message without a delay, and waits until it is forwarded.
 func passOne(addr string, topics relayTopics, values [][]byte) error {
 	ctx, cancel := context.WithTimeout(context.Background(), loadLimit)
 	defer cancel()

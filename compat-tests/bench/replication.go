@@ -37,7 +37,6 @@ func clusterProduceScenario(b *bench) error {
 // three Kafka brokers share two cores here.
 const clusterLatencyRate = 1000
 
-// clusterLatencyCell is the only cell of its scenario.
 const clusterLatencyCell = "1,000 records a second"
 
 // clusterLatencyScenario measures the same as latencyScenario, with three replicas. A consumer

@@ -18,7 +18,6 @@ func resultsFile(root string) string {
 	return filepath.Join(root, "docs", "performance", "results.json")
 }
 
-// writeReport writes the generated parts of the pages, and the chart.
 func writeReport(root string, r *Results) error {
 	all := comparisons(r, scenarios())
 	for _, part := range []struct{ page, name, content string }{

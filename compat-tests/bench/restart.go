@@ -65,7 +65,6 @@ func restartScenario(b *bench) error {
 	return b.measure(restartCell, newProcess, b.scale.restarts, turns)
 }
 
-// fillPartitions writes the records of each partition.
 func fillPartitions(b *bench, addr, topic string) error {
 	client, err := kgo.NewClient(
 		kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
@@ -117,7 +116,6 @@ func allThere(b *bench, addr, topic string, extra int) error {
 	return fmt.Errorf("not all partitions answered: %w", ctx.Err())
 }
 
-// quietZooKeeper discards the log of the ZooKeeper client.
 type quietZooKeeper struct{}
 
 func (quietZooKeeper) Printf(string, ...any) {}

@@ -135,7 +135,6 @@ func (r *Results) keepCells(scenario string) {
 	}
 }
 
-// runOf returns the run that measured a cell.
 func (m Measured) runOf(c Cell) Run {
 	if c.Run != nil {
 		return *c.Run
@@ -163,7 +162,6 @@ func (m Measured) cell(name string) Cell {
 	return Cell{Name: name}
 }
 
-// hasSubject reports whether any cell has measured a subject.
 func (m Measured) hasSubject(subject string) bool {
 	return slices.ContainsFunc(m.Cells, func(c Cell) bool { return slices.Contains(c.subjects(), subject) })
 }
@@ -201,7 +199,6 @@ func (c Cell) ratios(subject, to, value string) []float64 {
 	return all
 }
 
-// ratio returns the median of the ratios.
 func (c Cell) ratio(subject, to, value string) float64 { return median(c.ratios(subject, to, value)) }
 
 // subjects returns the subjects of a cell in alphabetical order.

@@ -90,7 +90,6 @@ func runsOf(r *Results, chosen []scenario) string {
 	return out.String()
 }
 
-// appendNew appends an item unless the list has it.
 func appendNew[T comparable](list []T, item T) []T {
 	if slices.Contains(list, item) {
 		return list

@@ -44,7 +44,6 @@ func (s largeSizes) andTenth(size int) []int {
 	return []int{size}
 }
 
-// counted formats a size in the name of a case.
 func counted(n int) string { return thousands(strconv.Itoa(n)) }
 
 func scaleCell(name, subject string) string { return name + ": " + brokerNames[subject] }
@@ -108,7 +107,6 @@ func (r *scaleRun) failRest(subject string, cases []string, err error) {
 	}
 }
 
-// measureCase measures a case if it is wanted.
 func (r *scaleRun) measureCase(name, subject string, measure func() (Values, error)) {
 	if r.wanted(subject, name) {
 		_ = r.measureAnyway(name, subject, measure) // the cell has the error

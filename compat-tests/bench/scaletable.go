@@ -46,7 +46,6 @@ func growth(name, base string, limit float64, values ...string) (rows []scaleRow
 // tenfoldCost is how much more ten times the size may cost.
 const tenfoldCost = 12
 
-// scaleSection is a table of its own.
 type scaleSection struct {
 	title string
 	rows  []scaleRow

@@ -36,7 +36,6 @@ func startScrubs(b *bench, subject, topic string) (nextEpisode, error) {
 	}, nil
 }
 
-// withClient runs a function with a new client.
 func withClient(addr string, do func(context.Context, *kgo.Client) error) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {

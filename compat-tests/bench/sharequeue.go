@@ -64,7 +64,6 @@ func (s *shareQueue) open(c cluster, batch int) (err error) {
 	return nil
 }
 
-// connect makes the senders and the workers.
 func (s *shareQueue) connect(addr string, batch int) error {
 	for range queueSenders {
 		sender, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(s.topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),

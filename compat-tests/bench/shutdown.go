@@ -6,7 +6,6 @@ import (
 
 const untilExit = "s until exit"
 
-// The cells of shutdownScenario.
 const (
 	shutdownOther      = "a broker that is not the controller"
 	shutdownController = "the controller"

@@ -7,10 +7,8 @@ import (
 	"time"
 )
 
-// streamsGroups is the name of streamsScenario.
 const streamsGroups = "group-streams"
 
-// The cells of streamsScenario.
 const (
 	streamsForming   = "1,000 members form a group"
 	streamsResting   = "at rest"
@@ -62,7 +60,6 @@ type streamsGroup struct {
 	streams *streamsProtocol
 }
 
-// group returns a group that has no members yet.
 func (a streamsApp) group(c cluster, name string) streamsGroup {
 	p := &streamsProtocol{topology: a.topology, endpoints: a.endpoints, threads: make([]streamThread, a.members)}
 	return streamsGroup{newAssignedGroup(c.addr(), name, p, a.heartbeat), p}
@@ -140,7 +137,6 @@ func newStreamsTopology(b *bench) streamsTopology {
 	return t
 }
 
-// streamsRun measures the cells of streamsScenario.
 type streamsRun struct {
 	*bench
 	warming []streamsGroup // Kafka's small groups

@@ -46,7 +46,6 @@ func comparisonTable(all []comparison) string {
 	return table("lllrrrrl", []string{"", "", "Beside", "Gracchus", "The other", "Ratio", "Rounds", ""}, rows)
 }
 
-// warmUpsOf lists the warm-ups of a scenario.
 func warmUpsOf(m Measured) string {
 	var out strings.Builder
 	for _, c := range m.Cells {

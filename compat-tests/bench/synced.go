@@ -1,6 +1,5 @@
 package main
 
-// The cells of syncedScenario.
 const (
 	syncedOne  = "one partition"
 	syncedMany = "100 partitions"

@@ -65,7 +65,6 @@ func number(v float64) string {
 	}
 }
 
-// thousands separates groups of three digits.
 func thousands(digits string) string {
 	for at := len(digits) - 3; at > 0; at -= 3 {
 		digits = digits[:at] + "," + digits[at:]

@@ -27,7 +27,6 @@ type scaling struct {
 
 func (g scaling) String() string { return g.name }
 
-// cells returns the names of its cells.
 func (g scaling) cells() [2]string { return [2]string{g.name, g.name + ", ten times as many"} }
 
 // tenfoldSizes are the factors of both sizes.

@@ -13,7 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 )
 
-// The cells of tieredScenario.
 const (
 	copyCell       = "upload and remote read"
 	slowStoreCell  = "50 partitions from a slow store"

@@ -15,7 +15,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
-// tieredRecord is the size of a record's value in a tieredTopic.
 const tieredRecord = 1 << 10
 
 // tieredTopic is a topic whose segments go to the store on demand, so that each step can be measured alone.
@@ -78,7 +77,7 @@ func (t *tieredTopic) bytes() (n int64) {
 	return n
 }
 
-// upload switches on tiered storage, and waits until the rolled segments are copied.
+// upload switches on tiered storage, and waits until the rolled segments are uploaded.
 func (t *tieredTopic) upload() error {
 	if err := setTopicConfig(t.addr, t.name, "remote.storage.enable", "true"); err != nil {
 		return err
@@ -114,7 +113,7 @@ func (t *tieredTopic) upload() error {
 	return nil
 }
 
-// dropLocal waits until the broker has deleted the files of the copied segments.
+// dropLocal waits until the broker has deleted the files of the uploaded segments.
 func (t *tieredTopic) dropLocal() error {
 	if err := setTopicConfig(t.addr, t.name, "local.retention.bytes", "1"); err != nil {
 		return err

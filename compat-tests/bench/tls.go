@@ -140,7 +140,6 @@ func tlsMemory(b *bench, certificates *certificates) error {
 	return b.measure(idleTLS, newProcess, b.scale.long, turns)
 }
 
-// startWithTLS starts a broker with a TLS listener for each kind of key.
 func startWithTLS(b *bench, subject string, certificates *certificates) tlsBroker {
 	started := tlsBroker{listeners: map[string]string{}}
 	listeners, protocols := "listeners=PLAINTEXT://127.0.0.1:0", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT"
@@ -210,7 +209,6 @@ func tlsRecords(b *bench, f *floor, brokers map[string]tlsBroker, certificates *
 	return nil
 }
 
-// tlsConnections measures new connections.
 func tlsConnections(b *bench, f *floor, brokers map[string]tlsBroker, certificates *certificates, key string) error {
 	floorAddr, err := f.greet(certificates.stores[key])
 	if err != nil {

@@ -177,7 +177,6 @@ func recordsIn(addr string, topics ...string) ([]int64, error) {
 	return sums, err
 }
 
-// transactors are producers that run transactions.
 type transactors struct {
 	topic    string
 	value    []byte

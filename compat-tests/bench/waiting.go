@@ -21,7 +21,6 @@ const (
 
 func noClient(string, manyPartitions) (func() error, error) { return func() error { return nil }, nil }
 
-// fetchCounter counts Fetch responses.
 type fetchCounter struct{ n atomic.Int64 }
 
 func (c *fetchCounter) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {

@@ -44,7 +44,6 @@ func dial(addr string) (*wire, error) {
 	return greet(conn)
 }
 
-// dialTLS is dial over TLS.
 func dialTLS(addr string, config *tls.Config) (*wire, error) {
 	conn, err := tls.DialWithDialer(&net.Dialer{Timeout: answerLimit}, "tcp", addr, config)
 	if err != nil {
@@ -92,7 +91,6 @@ func (w *wire) ask(request kmsg.Request) (kmsg.Response, error) {
 	return response, response.ReadFrom(w.buf[header:])
 }
 
-// read reads a frame.
 func (w *wire) read() error {
 	w.buf = append(w.buf[:0], 0, 0, 0, 0)
 	if _, err := io.ReadFull(w.conn, w.buf); err != nil {

@@ -9,7 +9,6 @@ import (
 	"github.com/go-zookeeper/zk"
 )
 
-// quietZooKeeper discards the log of the ZooKeeper client.
 type quietZooKeeper struct{}
 
 func (quietZooKeeper) Printf(string, ...any) {}

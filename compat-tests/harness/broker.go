@@ -28,7 +28,6 @@ type Options struct {
 	Measured   bool     // start Kafka's JVM with the settings of Kafka's own start script, not with those for a fast start
 }
 
-// Broker is a running broker.
 type Broker struct {
 	*Process
 	Addr    string // host:port of its PLAINTEXT listener; "" if Gracchus has none
@@ -149,7 +148,6 @@ func LaunchGracchus(t TB, o Options) *Broker {
 	return &Broker{Process: start(t, "gracchus", cmd), Options: o}
 }
 
-// untilReady waits until a Gracchus broker serves clients.
 func (b *Broker) untilReady() {
 	b.t.Helper()
 	b.Addr = b.WaitFor(`msg=ready(?:.*PLAINTEXT://([^\s",]+)|.*listeners=)`, b.Options.startLimit())[1]
@@ -163,7 +161,6 @@ func StartKafka(t TB, o Options) *Broker {
 	return b
 }
 
-// launchKafka starts Kafka without waiting until it is ready.
 func launchKafka(t TB, o Options) *Broker {
 	t.Helper()
 	o = o.withDir(t)
@@ -192,7 +189,6 @@ func (o Options) kafkaCommand() string {
 	return "broker"
 }
 
-// untilKafkaIsReady waits until a Kafka broker serves clients.
 func (b *Broker) untilKafkaIsReady() {
 	b.t.Helper()
 	b.Addr = b.WaitFor(`Awaiting socket connections on ([^ ]+:\d+)\.`, b.Options.startLimit())[1]

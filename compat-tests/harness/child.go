@@ -21,7 +21,6 @@ func ownGroup() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
 
-// startChild starts a command in its own process group.
 func startChild(t TB, name string, cmd *exec.Cmd) *child {
 	t.Helper()
 	cmd.SysProcAttr = ownGroup()

@@ -192,7 +192,6 @@ func (m *Member) ZooKeeperServer() string {
 	return m.cluster.servers[max(0, slices.IndexFunc(m.zookeeper, (*Link).inUse))]
 }
 
-// splitConnect splits a connect string into the first server and the path.
 func splitConnect(connect string) (server, path string) {
 	for i := range connect {
 		switch connect[i] {

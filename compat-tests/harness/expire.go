@@ -87,7 +87,6 @@ func closeSession(conn net.Conn, id int64, password []byte) error {
 	return err
 }
 
-// framed returns a frame with its size in front.
 func framed(b []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...)
 }

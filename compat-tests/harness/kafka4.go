@@ -32,7 +32,6 @@ func newQuorum(t TB, nodes int) (q quorum) {
 	return q
 }
 
-// properties returns the properties of a node, except its listeners.
 func (q quorum) properties(id int) []string {
 	var voters []string
 	for i, addr := range q {
