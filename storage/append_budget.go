@@ -10,8 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
-// This file limits the memory of the appends that wait for the disk of a log directory. A disk "hangs" if writes to it are pending,
-// and none has completed for a second (write_monitor.go).
+// This file limits the memory of the appends that wait for the disk of a log directory.
 
 const (
 	// defaultAppendBytes is the default of Config.AppendBytes, which limits the bytes of the appends under way in one directory.
@@ -44,7 +43,7 @@ func (d *directory) EndAppend(bytes int) { d.appends.bytes.Add(-int64(bytes)) }
 // appendBudget bounds the bytes of clients' records in the appends to one directory.
 type appendBudget struct {
 	limit     int64
-	shortages budget.Shortages // counts the waits, for Budgets
+	shortages budget.Shortages
 	// Each append changes the field bytes. The padding keeps it off the cache lines of the fields that each operation reads.
 	_     [64]byte
 	bytes atomic.Int64

@@ -11,10 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// When a replica truncates committed records, it copies or moves them to a file in its log directory. The records
-// are then "set aside", and an operator can recover them until the file expires.
-
-// asideFiles keeps the list of those files for one log directory. An asideWriter adds files, and
+// asideFiles keeps the list of the files with records that were set aside in one log directory. An asideWriter adds files, and
 // only the directory's maintenance goroutine removes them.
 type asideFiles struct {
 	dir        *directory
@@ -100,7 +97,6 @@ func (a *asideFiles) list() []AsideFile {
 	return slices.Clone(a.files)
 }
 
-// size returns the bytes of all files.
 func (a *asideFiles) size() (bytes int64) {
 	for _, f := range a.list() {
 		bytes += f.Bytes

@@ -11,8 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// When a truncation removes committed records from a log, the broker "sets them aside": it saves them in a file for the
-// operator. This file builds and parses the names of such files.
+// This file builds and parses the names of the files with records that were set aside.
 
 const (
 	asidePrefix      = "gracchus-aside."

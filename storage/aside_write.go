@@ -15,9 +15,9 @@ import (
 // asideCopyStep is how many bytes are copied and synced at a time. One large write would look like a disk that hangs.
 const asideCopyStep = 16 << 20
 
-// asideWriter saves the committed records that truncations remove from the logs of a directory, so that an operator can recover
-// them. It "sets them aside" in files of their own (AsideFile). A full disk is no error for it: the truncation must go on, even
-// if the records are lost. It implements commitlog.Aside, and is safe for concurrent use.
+// asideWriter sets aside the committed records that truncations remove from the logs of a directory. A full disk is no error
+// for it: the truncation must go on, even if the records are lost. It implements commitlog.Aside, and is safe for concurrent
+// use.
 type asideWriter struct{ dir *directory }
 
 // Begin implements commitlog.Aside. It writes the high watermarks to their checkpoint file. If a crash interrupts the
@@ -25,7 +25,7 @@ type asideWriter struct{ dir *directory }
 func (w asideWriter) Begin() error {
 	err := w.dir.checkpoints.update(highWatermarks)
 	if vfs.IsNoSpace(err) {
-		return nil // a full disk must not stop the truncation
+		return nil
 	}
 	return err
 }

@@ -26,16 +26,13 @@ const (
 	checkpointHeaderLines = 2 // the version and the count
 )
 
-// errCheckpoint is wrapped by all errors about the content of a checkpoint file.
 var errCheckpoint = errors.New("malformed checkpoint")
 
-// checkpointEntry is one entry of a checkpoint file.
 type checkpointEntry struct {
 	tp     protocol.TopicPartition
 	offset int64
 }
 
-// checkpointContent is the content of a checkpoint file.
 type checkpointContent struct {
 	offsets map[protocol.TopicPartition]int64
 	serials checkpointSerials // all 0 if the file has no trailer
@@ -129,7 +126,6 @@ func parseCheckpointEntry(line []byte) (checkpointEntry, error) {
 	return checkpointEntry{protocol.TopicPartition{Topic: string(fields[0]), Partition: int32(partition)}, offset}, nil
 }
 
-// parseNumber reads a decimal number from 0 to limit.
 func parseNumber(field []byte, limit int64) (int64, error) {
 	n, err := strconv.ParseInt(string(field), 10, 64)
 	if err != nil || n < 0 || n > limit {
@@ -154,7 +150,6 @@ func splitLines(data []byte) [][]byte {
 // clip shortens text that is quoted from a damaged file.
 func clip(b []byte) []byte { return b[:min(len(b), 80)] }
 
-// appendCheckpointHeader appends the header of a checkpoint file with this number of entries.
 func appendCheckpointHeader(dst []byte, entries int) []byte {
 	dst = strconv.AppendInt(dst, checkpointVersion, 10)
 	dst = append(dst, '\n')

@@ -17,7 +17,6 @@ func (s checkpointSerials) next(kind checkpointKind, now time.Time) checkpointSe
 	return s
 }
 
-// merge returns the higher serial of each file.
 func (s checkpointSerials) merge(other checkpointSerials) checkpointSerials {
 	for kind := range s {
 		s[kind] = max(s[kind], other[kind])

@@ -17,8 +17,8 @@ const (
 	recoveryPoints checkpointKind = iota // the first offset that may not be durable
 	logStarts                            // the log start offset, if it is inside a segment or the log is tiered
 	highWatermarks
-	cleanerOffsets  // where the next compaction begins
-	checkpointKinds // the number of kinds
+	cleanerOffsets // where the next compaction begins
+	checkpointKinds
 )
 
 var checkpointFiles = [checkpointKinds]string{recoveryPointFile, logStartFile, highWatermarkFile, cleanerFile}
@@ -117,7 +117,6 @@ func (c *checkpoints) survivesTruncation(pl *partitionLog) bool {
 		pl.savedOffsets[cleanerOffsets] == pl.checkpointOffset(cleanerOffsets)
 }
 
-// updateAll updates all files.
 func (c *checkpoints) updateAll() error {
 	return c.update(recoveryPoints, logStarts, highWatermarks, cleanerOffsets)
 }

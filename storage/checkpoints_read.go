@@ -23,7 +23,6 @@ var withoutEntries = [checkpointKinds]string{
 	cleanerOffsets: "A log without an entry is compacted again from its start.",
 }
 
-// loadedCheckpoint is a checkpoint file at the broker's start.
 type loadedCheckpoint struct {
 	checkpointContent       // only what may be used
 	damage            error // what is wrong with the file, or nil
@@ -90,7 +89,6 @@ func (c *checkpoints) loadFile(kind checkpointKind) (loadedCheckpoint, error) {
 	return loadedCheckpoint{checkpointContent: checkpointContent{offsets: salvaged}, damage: damage, isMalformed: true}, nil
 }
 
-// readCheckpoint reads, checks and parses a checkpoint file.
 func readCheckpoint(fsys vfs.FS, path string) (checkpointContent, error) {
 	data, err := vfs.ReadFile(fsys, path, maxCheckpointBytes)
 	if err != nil {

@@ -13,14 +13,14 @@ import (
 
 // Config holds the settings of a Store.
 type Config struct {
-	config.Storage // Dirs, and the intervals of the periodic work
+	config.Storage
 
 	ProducerExpiration      func() time.Duration // producer.id.expiration.ms, which may change
 	ProducerExpirationCheck time.Duration        // producer.id.expiration.check.interval.ms; ≤ 0 means no checks
 	VerifyTransactions      func() bool          // the current transaction.partition.verification.enable; nil verifies nothing
-	// OldProducerIDBound is optional, and is only passed on to the logs. A mirror copies batches from another cluster with their
-	// producer ids, which could clash with local ids. From its first mirror on, a cluster therefore takes new ids from a random
-	// range. The function returns the upper bound of the ids from before that time, which can still clash.
+	// OldProducerIDBound is optional, and is only passed on to the logs. A mirror copies batches with their producer ids, which
+	// could clash with local ids. From its first mirror on, a cluster therefore takes new ids from a random range. The function
+	// returns the upper bound of the ids from before that time, which can still clash.
 	OldProducerIDBound func() int64
 
 	// FileDeleteDelay returns how long the files of a deleted partition stay

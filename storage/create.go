@@ -32,7 +32,7 @@ func (s *Store) CreateAdded(tp protocol.TopicPartition, id protocol.TopicID, cfg
 // origin describes the past of a partition whose log is about to be created.
 type origin struct {
 	// A new partition has only the first flag, and an added replica has both. Any other log has only the second flag.
-	isNewOnBroker    bool // the partition cannot have been on this broker
+	isNewOnBroker    bool
 	partitionExisted bool // it has existed before, here or on other brokers, so it may have records
 }
 
@@ -68,8 +68,7 @@ func (s *Store) create(tp protocol.TopicPartition, id protocol.TopicID, cfg *con
 		return nil, errMayBeOffline
 	}
 	if past.isNewOnBroker {
-		// Anything that is known about a lost log belongs to an earlier topic of this name. That includes a "doubt", the mark of a
-		// log that may have lost acknowledged records.
+		// Anything that is known about a lost log, including a doubt, belongs to an earlier topic of this name.
 		s.Placement.forgetLostLog(tp)
 		s.Doubts.Clear(tp)
 	}
@@ -87,9 +86,9 @@ func (s *Store) create(tp protocol.TopicPartition, id protocol.TopicID, cfg *con
 		if err == nil {
 			s.table.add(pl)
 			s.Placement.forgetLostLog(tp)
-			pl.checkFlushInterval()          // wakes the goroutine that syncs logs, if flush.ms is short
-			s.Placement.forgetPreference(tp) // drops the directory that a client has requested for this log, if any
-			s.Mover.continueMove(pl)         // continues a move to another directory from before the restart, if there is one
+			pl.checkFlushInterval()
+			s.Placement.forgetPreference(tp)
+			s.Mover.continueMove(pl) // continues a move to another directory from before the restart, if there is one
 			return pl, nil
 		}
 		d.partitionCount.Add(-1)

@@ -61,7 +61,6 @@ func (d *Damage) damagedLogs() (damaged []*partitionLog) {
 	return damaged
 }
 
-// forget removes a note, unless the log has made a newer one.
 func (d *Damage) forget(tp protocol.TopicPartition, note *damageNote) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -79,13 +79,11 @@ func (s *savedHistory) expire() {
 	s.Entries = slices.DeleteFunc(s.Entries, func(d replicastatus.Damage) bool { return d.State.Ended() && isOld(d.Found) })
 }
 
-// limit forgets the oldest entries and incidents if there are too many.
 func (s *savedHistory) limit() {
 	s.Entries = slices.Delete(s.Entries, 0, max(len(s.Entries)-replicastatus.DamageMemory, 0))
 	s.Incidents = slices.Delete(s.Incidents, 0, max(len(s.Incidents)-maxIncidents, 0))
 }
 
-// snapshot returns a copy of the history.
 func (h *damageHistory) snapshot() savedHistory {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -93,7 +91,6 @@ func (h *damageHistory) snapshot() savedHistory {
 	return savedHistory{Entries: slices.Clone(h.saved.Entries), Incidents: slices.Clone(h.saved.Incidents)}
 }
 
-// list returns the entries that match.
 func (h *damageHistory) list(match func(replicastatus.Damage) bool) []replicastatus.Damage {
 	return slices.DeleteFunc(h.snapshot().Entries, func(d replicastatus.Damage) bool { return !match(d) })
 }

@@ -43,10 +43,11 @@ func (s *Store) Delete(partitions ...protocol.TopicPartition) error {
 		async.Signal(d.checkpointRequest)
 	}
 	for _, tp := range deleted {
-		// s.Doubts marks the logs that may have lost records. It keeps the marks in memory, and copies them to a file in each online
-		// log directory. Until the sync above, a power failure could bring the deleted log back, so its mark is cleared only now.
+		// s.Doubts keeps the doubts in memory, and saves them in a file in each online log directory. Until the sync above, a power
+		// failure could bring the deleted log back, so its doubt is cleared only now.
 		//
-		// If the sync has failed with a disk error, that directory is offline now. Its file is no longer rewritten, and keeps the mark.
+		// If the sync has failed with a disk error, that directory is offline now. Its file is no longer rewritten, and keeps the
+		// doubt.
 		s.Doubts.Clear(tp)
 	}
 	return errors.Join(errs...)
@@ -72,9 +73,9 @@ func (s *Store) delete(tp protocol.TopicPartition) (*directory, error) {
 		return nil, err
 	}
 	defer release()
-	s.Placement.forgetPreference(tp) // the log directory that was requested for the partition
+	s.Placement.forgetPreference(tp)
 	if m := s.table.moveOf(tp); m != nil {
-		// The partition is moving to another log directory. End the move, and delete the unfinished copy there.
+		// The partition is moving to another log directory. End the move, and delete the future log.
 		if err := m.dropFuture(); err != nil {
 			return nil, err
 		}
@@ -90,7 +91,7 @@ func (s *Store) delete(tp protocol.TopicPartition) (*directory, error) {
 		return nil, err
 	}
 	s.table.remove(pl)
-	pl.log.Abandon() // closes the log without writing anything
+	pl.log.Abandon()
 	d.forget(pl)
 	d.limits.remove(pl)
 	if err := d.renameForDeletion(filepath.Base(pl.log.Dir()), tp); err != nil {
@@ -103,7 +104,6 @@ func (s *Store) delete(tp protocol.TopicPartition) (*directory, error) {
 	return d, nil
 }
 
-// forget removes a log from the directory's count and from its checkpoints.
 func (d *directory) forget(pl *partitionLog) {
 	d.partitionCount.Add(-1)
 	d.checkpoints.remove(pl)

@@ -35,7 +35,7 @@ func (ds Directories) prepare() error {
 		if err := d.prepare(); err != nil {
 			return err
 		}
-		if err := d.cause(); err != nil { // cause is the error that took the directory offline, or nil
+		if err := d.cause(); err != nil {
 			d.logger.Error("log directory cannot be used", "dir", d.path, "err", err)
 		}
 	}
@@ -59,7 +59,6 @@ func (ds Directories) requireOnline() error {
 	return fmt.Errorf("none of the log directories works: %w: %w", kerr.KafkaStorageError, errors.Join(causes...))
 }
 
-// releaseAll unlocks all directories.
 func (ds Directories) releaseAll() {
 	for _, d := range ds {
 		d.release()
@@ -83,10 +82,10 @@ func (ds Directories) named(path string) (*directory, error) {
 	return nil, fmt.Errorf("%s is not in log.dirs: %w", path, kerr.LogDirNotFound)
 }
 
-// Hangs reports whether any log directory hangs: it has pending writes, and none has completed for a second.
+// Hangs reports whether any log directory hangs.
 func (ds Directories) Hangs() bool { return slices.ContainsFunc(ds, (*directory).Hangs) }
 
-// Stalled reports whether any log directory has hung for so long that other brokers should lead.
+// Stalled reports whether any log directory is stalled.
 func (ds Directories) Stalled() bool { return slices.ContainsFunc(ds, (*directory).Stalled) }
 
 // LockFiles returns the lock files that this process holds in online directories.

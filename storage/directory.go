@@ -19,20 +19,17 @@ import (
 
 // directory is one of the paths in log.dirs.
 //
-// It is online until the first I/O error on any of its files, and then offline until the
-// process ends. A full disk is no such error. Any goroutine may take a directory offline in the
-// middle of an operation, by calling the method fail. That sends the directory to the store's
-// Monitor, which handles the consequences.
+// Any goroutine may take a directory offline in the middle of an operation, by calling the method fail. That sends the
+// directory to the store's Monitor, which handles the consequences.
 type directory struct {
-	path   string     // absolute
-	fs     *watchedFS // all access to the directory goes through it
-	logger *slog.Logger
-	table  *logTable // of the store
-	damage *Damage   // of the store
-	space  diskSpace // handles a full disk, with the help of a reserve: a file that holds some space back
-	// writes detects a disk that hangs.
+	path    string     // absolute
+	fs      *watchedFS // all access to the directory goes through it
+	logger  *slog.Logger
+	table   *logTable // of the store
+	damage  *Damage   // of the store
+	space   diskSpace // handles a full disk
 	writes  writeMonitor
-	appends appendBudget // limits the bytes of the appends that wait for the disk
+	appends appendBudget
 
 	writeTimes, syncTimes metrics.Histogram // the durations of writes and fsyncs of files, in nanoseconds
 
@@ -46,12 +43,12 @@ type directory struct {
 	ignoresCase bool // the file system takes Orders-0 and orders-0 for the same name; set during start-up
 
 	// These fields serve the start and the stop of the store, and the placement of partitions.
-	lastStopClean  bool         // the clean-shutdown marker existed at the start
-	lacksEnds      bool         // the stop was clean, but its recovery points are damaged, so nothing shows where the logs ended
-	sameBoot       bool         // the host has not rebooted since the last start
-	loaded         atomic.Bool  // every log has been opened
-	tainted        atomic.Bool  // a log could not be opened or closed, so no clean-shutdown marker may be written
-	releaseOnce    sync.Once    // makes sure that d.lock is closed only once
+	lastStopClean  bool
+	lacksEnds      bool        // the stop was clean, but its recovery points are damaged, so nothing shows where the logs ended
+	sameBoot       bool        // the host has not rebooted since the last start
+	loaded         atomic.Bool // every log has been opened
+	tainted        atomic.Bool // a log could not be opened or closed, so no clean-shutdown marker may be written
+	releaseOnce    sync.Once
 	lock           io.Closer    // nil if the lock could not be taken
 	partitionCount atomic.Int32 // includes the partitions that are being created; guides the placement of new ones
 
@@ -60,18 +57,18 @@ type directory struct {
 
 	running sync.WaitGroup // the directory's periodic work
 
-	changes     changes // which logs have changed, so that periodic work can skip idle ones
+	changes     changes
 	checkpoints checkpoints
 	limits      offsetLimits
 	generation  generation
-	doubtsFile  doubtsFile // stores the "doubts": which logs may have lost records, for example in a power failure
-	removals    removals   // deleted partitions whose files still exist
-	aside       asideFiles // files in which the committed records that truncations have removed are saved for the operator
+	doubtsFile  doubtsFile
+	removals    removals
+	aside       asideFiles
 
 	damageHistory damageHistory
 	damageLines   loglimit.Limit
 	scrubJobs     scrubJobs
-	scrubFile     scrubFile // stores damageHistory and scrubJobs
+	scrubFile     scrubFile
 
 	urgentSaveRequest chan struct{} // asks for an update of the doubts file and the high watermarks after urgentDelay
 	checkpointRequest chan struct{} // asks for an update of all checkpoints after checkpointDelay
@@ -138,7 +135,6 @@ func (d *directory) failUnlessFull(err error) {
 	}
 }
 
-// storageError makes sure that err wraps kerr.KafkaStorageError.
 func storageError(err error) error {
 	if errors.Is(err, kerr.KafkaStorageError) {
 		return err

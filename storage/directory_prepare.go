@@ -37,7 +37,7 @@ func (d *directory) prepare() error {
 	}
 	d.scrubFile.load() // before any other file is checked, because it has the history of damage
 	d.space.readReserve()
-	if err := d.aside.load(); err != nil { // lists the directory to find the files with saved records
+	if err := d.aside.load(); err != nil {
 		d.fail(fmt.Errorf("list: %w", err))
 		return nil
 	}

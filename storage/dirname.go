@@ -9,13 +9,12 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// dirKind says what a sub-directory of a log directory contains.
 type dirKind int
 
 const (
 	liveDir      dirKind = iota // <topic>-<partition>: a log in use
 	deleteDir                   // …-delete: a deleted partition
-	futureDir                   // …-future: the target of a move between log directories
+	futureDir                   // …-future: a future log
 	strayDir                    // …-stray: a partition that Kafka or an operator set aside
 	duplicateDir                // the superfluous one of two directories of a partition; scan assigns this kind
 )
@@ -68,7 +67,7 @@ func futureDirName(tp protocol.TopicPartition) string {
 
 func uniqueSuffix(kind string) string {
 	var id [16]byte
-	rand.Read(id[:]) // never fails, see crypto/rand
+	rand.Read(id[:])
 	return "." + hex.EncodeToString(id[:]) + kind
 }
 

@@ -19,14 +19,12 @@ const (
 
 // diskSpace handles a full log directory.
 //
-// A full disk does not count as failed. Ordinary appends are refused, and everything else must go on.
-// Reading, deleting, starting and stopping write little, and they use the reserve, a file that holds
-// disk space. A write that finds no space releases a part of the reserve, and is tried again.
+// While it is full, ordinary appends are refused, and everything else must go on. Reading, deleting, starting and stopping
+// write little, and they use the reserve. A write that finds no space releases a part of the reserve, and is tried again.
 //
-// The directory counts as full from the first operation that finds no space. Ordinary appends are then
-// refused before they touch the disk, because they would take the space that the reserve releases. This ends
-// when three things hold: the reserve is complete again, the same amount of space is free beside it
-// (the "headroom"), and the checkpoints that had to wait are written. The directory's background maintenance checks that.
+// Ordinary appends are refused before they touch the disk, because they would take the space that the reserve releases. The
+// full state ends when three things hold: the reserve is complete again, the same amount of space is free beside it (the
+// "headroom"), and the checkpoints that had to wait are written. The directory's background maintenance checks that.
 //
 // Concurrency: any goroutine may call the methods, with any lock held. mu is held only during operations
 // on the reserve.
@@ -44,7 +42,6 @@ type diskSpace struct {
 	heldBytes int64 // the current size of the reserve
 }
 
-// markFull marks the directory as full.
 func (s *diskSpace) markFull(err error) {
 	wasFull := s.full.Swap(true)
 	if wasFull {
@@ -77,7 +74,6 @@ func (s *diskSpace) shrinkReserve(err error, floor int64) bool {
 	return released
 }
 
-// markAvailable ends the full state: appends are accepted again.
 func (s *diskSpace) markAvailable() {
 	if s.full.Swap(false) {
 		s.usedUp.Store(false)

@@ -7,8 +7,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// This file decides which appends a full log directory still accepts. The directory holds some disk space back in a file, the reserve.
-// Ordinary appends get none of it. Appends with a higher priority, such as offset commits, get a part.
+// This file decides which appends a full log directory still accepts. Ordinary appends get none of the reserve. Appends with a higher
+// priority, such as offset commits, get a part.
 
 // priorityLimit says how much space the appends of one priority must leave for higher priorities, and for small files.
 type priorityLimit struct {

@@ -8,11 +8,11 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// reserveFile is the name of the reserve: a file that holds disk space for the time when the disk is full.
-// Kafka ignores unknown plain files in a log directory, so it can still take the directory over.
+// reserveFile is the name of the reserve. Kafka ignores unknown plain files in a log directory, so it can still take the directory
+// over.
 //
 // The default size of 16 MiB is what a clean stop writes for a thousand partitions: about three blocks for each partition that was
-// written to, and the checkpoints. diskSpace.reserveSize is the wanted size, and diskSpace.heldBytes the present one.
+// written to, and the checkpoints.
 const reserveFile = "gracchus-reserve"
 
 func (s *diskSpace) reservePath() string { return s.dir.join(reserveFile) }

@@ -10,9 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
-// Doubts knows which logs are in doubt. A log is in doubt if it may lack records that this broker has acknowledged, for
-// example after a power failure. Such a log is compared with the other replicas before it leads. A replicastatus.Doubt gives the
-// reason, and a higher value is a stronger doubt.
+// Doubts knows which logs are in doubt. A log in doubt is compared with the other replicas before it leads. A replicastatus.Doubt
+// gives the reason, and a higher value is a stronger doubt.
 //
 // A doubt lasts until Clear is called, also across restarts. A new doubt must be saved before its evidence is destroyed, for example
 // before a missing log is created again. The end of a doubt is saved in the background, shortly after Clear.
@@ -119,7 +118,6 @@ func (d *Doubts) SaveRaised() error {
 	return nil
 }
 
-// raise adds evidence to what is known about a log.
 func (d *Doubts) raise(tp protocol.TopicPartition, e Evidence) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -148,7 +146,7 @@ func (d *Doubts) Clear(tp protocol.TopicPartition) {
 	}
 	d.changeCount++
 	for _, dir := range d.dirs {
-		async.Signal(dir.urgentSaveRequest) // asks for a rewrite of the directory's file soon
+		async.Signal(dir.urgentSaveRequest)
 	}
 }
 

@@ -14,19 +14,15 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// A "doubt" is a reason why a log may lack records that this broker has acknowledged, for example after a power failure.
-// The type Doubts keeps them in memory. This file saves them, so that they outlast a restart.
-
 // doubtsFileName is the file in each log directory that lists the doubts. Kafka and earlier releases ignore it.
 const doubtsFileName = "gracchus-log-doubts.json"
 
-// savedDoubts is the content of that file.
 type savedDoubts struct {
 	Version int `json:"version"`
 	Format  int `json:"format"` // the stored format of the release that has written the file; see History
 	// Lock identifies the directory's lock file by boot id, device and inode (Config.FileID). If the next process finds the
-	// same id, the host has not rebooted, and the directory is not a copy. The directory then has everything that was
-	// written, synced or not.
+	// same id, the host has not rebooted, and the directory was not copied. The directory then has everything that was written,
+	// synced or not.
 	Lock string `json:"lock"`
 	// The partitions with each doubt, by topic. A partition with a stronger doubt is also in Rebooted if Evidence.AfterReboot is set.
 	Rebooted map[string][]int32 `json:"rebooted,omitempty"` // the host has restarted without a clean stop
@@ -53,7 +49,6 @@ func (s *savedDoubts) byDoubt() map[replicastatus.Doubt]map[string][]int32 {
 	}
 }
 
-// doubtsFile reads and writes the file of one directory.
 type doubtsFile struct {
 	mu        sync.Mutex // held while the file is written; guards ownLockID and contentIsKnown
 	ownLockID string     // the id of the lock file in this process, or "" if it is unknown
@@ -66,11 +61,10 @@ type doubtsFile struct {
 	savedChangeCount atomic.Int64
 }
 
-// fileContent is what doubtsFile reads and writes.
 type fileContent struct {
 	logs map[protocol.TopicPartition]Evidence
 	// sameBoot means that the lock file's id shows that the host has not rebooted since the file was written, and that the
-	// directory is not a copy.
+	// directory was not copied.
 	sameBoot    bool
 	directories int // 0 if the file does not say
 	// showsRebootWithoutLimits means that the file is from before format 15, which began the offset limits, and from another boot.

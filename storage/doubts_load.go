@@ -7,8 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
-// loadDoubts finds the logs that may have lost records (the "doubts"), and saves their list. If a disk is full, the directory's
-// periodic work saves the list later.
+// loadDoubts finds the doubts, and saves their list. If a disk is full, the directory's periodic work saves the list later.
 func (s *Store) loadDoubts(l *loader) {
 	s.Doubts.load(l, s.cfg.FileID)
 	for d := range s.Directories.online() {

@@ -9,7 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// Each log directory has a flusher, which polls its logs for data that must be synced. This file decides how often it polls.
+// This file decides how often the flusher polls its logs.
 
 const (
 	// defaultPollInterval applies unless a log has a small flush.ms. It is how soon a segment is synced after a roll.
@@ -63,7 +63,6 @@ func (p *pollIntervals) set(tp protocol.TopicPartition, interval time.Duration) 
 	}
 }
 
-// update searches for the shortest interval again, if that is necessary.
 func (p *pollIntervals) update() {
 	if !p.mayRise {
 		return

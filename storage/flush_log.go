@@ -29,7 +29,6 @@ func (f *flusher) flushLog(pl *partitionLog, previousCheckAt, now time.Time) err
 	}
 }
 
-// syncAndNotify does the fsync that flush.ms requires.
 func (f *flusher) syncAndNotify(pl *partitionLog, end int64) error {
 	if err := pl.log.Flusher.Sync(end); err != nil {
 		return err

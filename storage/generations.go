@@ -24,7 +24,6 @@ type Generations struct {
 	stored map[string]int64 // by the ids of the directories
 }
 
-// generation is the state of one directory.
 type generation struct {
 	isSetBack bool // it does not change after the start
 

@@ -13,7 +13,7 @@ const maxMetaBytes = 1 << 20
 // If the disk fails, readMeta takes this directory offline and returns nil, so that the broker can start with its other
 // directories. It returns an error only for a file that cannot be parsed.
 func (d *directory) readMeta() error {
-	d.meta = noMeta // broker id −1, and no cluster id
+	d.meta = noMeta
 	name := d.join(metaFile)
 	files, err := readMetaFiles(d.fs, d.path)
 	if err != nil {
@@ -102,8 +102,7 @@ func (s *Store) Identify(brokerID int32, clusterID string) error {
 				"check zookeeper.connect, or use an empty directory", d.path, m.ClusterID, d.join(metaFile), clusterID)
 		}
 	}
-	// The directories are ours, so they may be changed now. Each gets its reserve: a file that holds some disk space for the
-	// writes that must succeed on a full disk.
+	// The directories are ours, so they may be changed now.
 	for d := range s.Directories.online() {
 		if err := d.space.createReserve(); err != nil {
 			d.fail(fmt.Errorf("reserve room: %w", err))
@@ -124,5 +123,5 @@ func (s *Store) Identify(brokerID int32, clusterID string) error {
 		d.meta = want
 		d.hasMeta = true
 	}
-	return s.Directories.requireOnline() // fails only if no directory is left online
+	return s.Directories.requireOnline()
 }

@@ -25,7 +25,7 @@ type PartitionInfo struct {
 	Partition protocol.TopicPartition
 	Size      int64 // bytes in all segments, without indexes
 	EndOffset int64
-	Future    bool // the target of a move between directories
+	Future    bool // it is a future log
 }
 
 // Dirs describes all log directories in the order of log.dirs.
@@ -77,7 +77,6 @@ func (d *directory) diskSize() (free, total int64) {
 	return -1, -1
 }
 
-// boolCompare orders false before true.
 func boolCompare(a, b bool) int {
 	switch {
 	case a == b:
@@ -93,7 +92,7 @@ type DirHealth struct {
 	Path        string
 	Err         error // why it has failed, or nil
 	Total, Free int64 // bytes of its file system, −1 if unknown
-	Hangs       bool  // writes are pending, and none has completed for a second
+	Hangs       bool
 	// Longest is the time of the longest write or fsync in the last minutes.
 	Longest time.Duration
 }

@@ -60,8 +60,6 @@ func Inspect(fsys vfs.FS, path string) (InspectedDir, error) {
 	}
 	for _, name := range names {
 		tp, kind, err := parseDirName(name)
-		// The kind is not liveDir for a deleted partition or an unfinished move. A foreignDir is one of Kafka's that holds no
-		// partition, such as the metadata log of KRaft.
 		if err != nil || kind != liveDir || foreignDir(name) {
 			found.Ignored = append(found.Ignored, name)
 			continue

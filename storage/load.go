@@ -28,7 +28,7 @@ func (s *Store) Load(ctx context.Context, topicConfig func(topic string) *config
 	if err != nil {
 		return err
 	}
-	s.table.beginLoading() // collect the configuration changes that arrive for logs which are not open yet
+	s.table.beginLoading()
 	defer s.table.endLoading()
 	configs, err := topicConfigs(all, topicConfig)
 	if err != nil {
@@ -51,7 +51,7 @@ func (s *Store) Load(ctx context.Context, topicConfig func(topic string) *config
 	}
 	s.Generations.load()
 	s.loadDoubts(l)
-	s.Mover.continueMoves() // resumes interrupted moves of partitions between log directories
+	s.Mover.continueMoves()
 	for d := range s.Directories.online() {
 		d.limits.load(l.limits[d])
 		d.loaded.Store(true) // from here on, a truncation or a stop rewrites the checkpoints too
@@ -77,8 +77,8 @@ type loader struct {
 
 	onDisk   map[*directory]*checkpointOffsets
 	limits   map[*directory]savedLimits
-	jobs     []*foundDir // the logs to open, in order
-	allBytes int64       // the sum of the jobs' costs; a job's cost is the number of bytes that its recovery must read
+	jobs     []*foundDir // the logs to open, in order; a job's cost is the number of bytes that its recovery must read
+	allBytes int64       // the sum of the jobs' costs
 
 	doneLogs, doneBytes atomic.Int64 // for the reports of progress
 }
@@ -91,7 +91,7 @@ func topicConfigs(all []*foundDir, topicConfig func(string) *config.Topic) (map[
 	configs := map[string]*config.Topic{}
 	var unknown []string
 	for _, f := range all {
-		hasLog := f.kind == liveDir || f.kind == futureDir // a future log is the target of a move between log directories
+		hasLog := f.kind == liveDir || f.kind == futureDir
 		if _, asked := configs[f.tp.Topic]; asked || !hasLog {
 			continue
 		}

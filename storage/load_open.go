@@ -14,8 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// At the broker's start, this file opens the logs in parallel. Each job is one partition's directory. Its cost is the number of bytes
-// that its recovery must read.
+// This file opens the logs in parallel.
 
 const (
 	// recoveryWorkers is how many logs are recovered at a time. Recovering a short log mostly waits for an

@@ -11,8 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// At the broker's start, this file decides which of the partition directories (foundDir) are opened, and in which order.
-
 // plan reads the checkpoints and lists the logs to open in l.jobs. The logs whose recovery reads the most come
 // first, so that the load does not end with one worker busy on a long recovery.
 func (l *loader) plan(ctx context.Context, dirs Directories, all []*foundDir) error {
@@ -64,9 +62,9 @@ func selectLogs(all []*foundDir) []*foundDir {
 	renamed := map[*directory]bool{}
 	for _, f := range all {
 		switch {
-		case !f.dir.online(): // its log directory has failed, so leave it alone
+		case !f.dir.online():
 		case f.kind == deleteDir: // a deleted partition; schedule its removal
-			f.dir.removals.add(f.dir.join(f.name), time.Now(), nil) // nil: it has no open log
+			f.dir.removals.add(f.dir.join(f.name), time.Now(), nil)
 		case f.kind == duplicateDir: // left over from a failed creation or an interrupted move
 			f.dir.logger.Warn("removing a partition directory that was left over when the broker ended", "dir", f.dir.join(f.name))
 			f.dir.renameForDeletion(f.name, f.tp) // any error but a full disk takes the log directory offline

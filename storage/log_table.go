@@ -12,8 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// logTable holds the broker's open logs. Each partition has one log in use. While it moves to another log directory, it also has a
-// future log: the copy that is being built there.
+// logTable holds the broker's open logs: the log in use of each partition, and the future logs.
 //
 // It is safe for concurrent use. In the lock order, mu comes after the locks of a log, of the checkpoints and of the Placement.
 type logTable struct {
@@ -63,15 +62,12 @@ func (t *logTable) partitionsOf(topic string) (partitions []protocol.TopicPartit
 	return partitions
 }
 
-// isCurrent reports whether pl is still the log of its partition.
 func (t *logTable) isCurrent(pl *partitionLog) bool { return t.get(pl.tp) == pl }
 
-// logsIn returns the logs in use that are in d.
 func (t *logTable) logsIn(d *directory) []*partitionLog {
 	return t.logsWhere(func(other *directory) bool { return other == d })
 }
 
-// onlineLogs returns the logs in use whose directory is online.
 func (t *logTable) onlineLogs() []*partitionLog { return t.logsWhere((*directory).online) }
 
 func (t *logTable) logsWhere(match func(*directory) bool) (logs []*partitionLog) {
@@ -126,7 +122,6 @@ func (t *logTable) compactedLogs() iter.Seq[*commitlog.Log] {
 	return t.withFutures(slices.Collect(maps.Keys(t.compacted)))
 }
 
-// remove undoes add.
 func (t *logTable) remove(pl *partitionLog) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -164,7 +159,6 @@ func (t *logTable) removeLogsOf(d *directory) (gone []*partitionLog, served []pr
 	return append(gone, futures...), served
 }
 
-// removeAllLogs removes all logs and returns them.
 func (t *logTable) removeAllLogs() map[*directory][]*partitionLog {
 	t.mu.Lock()
 	defer t.mu.Unlock()

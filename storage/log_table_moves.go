@@ -9,10 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// This file keeps track of the partitions that move to another log directory. In a Move, from is the log in use, and to is the future
-// log: the copy that will replace it.
-
-// moveOf returns the move of a partition that has a future log, or nil.
 func (t *logTable) moveOf(tp protocol.TopicPartition) *Move {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -52,10 +48,10 @@ func (t *logTable) endMovesOf(d *directory) (gone []*partitionLog) {
 		if m.to.dir == d {
 			gone = append(gone, m.to)
 			delete(t.moves, tp)
-			m.abandonCopy() // the move has lost its target
+			m.abandonCopy()
 		} else if m.from != nil && m.from.dir == d {
 			// The move has lost its source. A new Move keeps the future log until the broker's next start. The old Move is no longer
-			// in the table, so it counts as ended for the goroutine that copies.
+			// in the table, so it counts as ended for the goroutine that runs it.
 			t.moves[tp] = &Move{table: t, to: m.to}
 		}
 	}

@@ -12,8 +12,8 @@ const (
 	// checkpointDelay delays the update of the checkpoints after a deletion, so that deleting a
 	// thousand partitions one by one writes the files only a few times.
 	checkpointDelay = time.Second
-	// urgentDelay delays a requested update of the high watermarks and of the "doubts" file, which lists the logs that may have
-	// lost records. Thousands of logs can leave that list one after the other, and should share one write.
+	// urgentDelay delays a requested update of the high watermarks and of the doubts file. Thousands of logs can lose their
+	// doubts one after the other, and should share one write.
 	urgentDelay = 50 * time.Millisecond
 	// purgeInterval is how often the logs remove deleted segments whose file.delete.delay.ms is
 	// over.
@@ -100,7 +100,7 @@ func (m maintenance) newTasks(now time.Time) maintenanceTasks {
 		checkpoint(logStarts, cfg.StartCheckpointInterval, cfg.InitialTaskDelay),
 		periodic(cfg.ProducerExpirationCheck, m.expireProducers),
 		periodic(purgeInterval, func(now time.Time) error { return m.purgeSegments(now, purgeOnlyDue) }),
-		periodic(purgeInterval, d.aside.expire), // removes old records that truncations have set aside
+		periodic(purgeInterval, d.aside.expire),
 		t.updateCheckpoints, t.saveUrgent, t.removeDeleted, t.freeSpace, t.retryWhileFull,
 	}
 	return t
@@ -161,7 +161,6 @@ func (m maintenance) runDue(tasks []*task, now time.Time) (dirFailed bool) {
 	return false
 }
 
-// saveUrgent saves the doubts and the high watermarks.
 func (m maintenance) saveUrgent(time.Time) error {
 	if err := m.doubts.save(m.dir); err != nil {
 		return err

@@ -6,8 +6,6 @@ import (
 	"time"
 )
 
-// This file has the background tasks of a log directory that free disk space.
-
 // The values of the parameter force of purgeSegments.
 const (
 	purgeOnlyDue = false
@@ -36,11 +34,10 @@ func (m maintenance) purgeSegments(now time.Time, force bool) error {
 	return failed
 }
 
-// freeSpace tries to end the full state of a directory. A directory keeps some space in a reserve file, which it gives up when the
-// disk is full. The full state ends when that file can be allocated again.
+// freeSpace tries to end the full state of a directory.
 //
-// freeSpace first removes all deleted files without delay. Once the reserve is back, it writes the files that had to wait, and appends
-// are accepted again.
+// It first removes all deleted files without delay. Once the reserve is back, it writes the files that had to wait, and appends are
+// accepted again.
 func (m maintenance) freeSpace(now time.Time) error {
 	removeErr := m.dir.removeDeleted(now, 0)
 	purgeErr := m.purgeSegments(now, purgeAtOnce)
@@ -65,8 +62,8 @@ func (m maintenance) freeSpace(now time.Time) error {
 	return nil
 }
 
-// restoreReserve allocates the reserve file. While there is no room for it, it removes the records that truncations have saved for the
-// operator, the oldest first.
+// restoreReserve allocates the reserve file. While there is no room for it, it removes the records that were set aside, the oldest
+// first.
 func (m maintenance) restoreReserve() (restored bool, err error) {
 	for {
 		if restored := m.dir.space.restoreReserveIfRoom(); restored {

@@ -8,9 +8,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// cleanShutdownFile is the "marker" of a clean stop in a log directory. It exists only while no
-// broker uses the directory and everything in it is complete: all segments are durable, indexes have
-// their final size, and each log has a producer snapshot at its end. Only its existence matters.
+// cleanShutdownFile is the marker of a clean stop in a log directory. It exists only while no broker uses the directory and
+// everything in it is complete: all segments are durable, indexes have their final size, and each log has a producer snapshot
+// at its end. Only its existence matters.
 const cleanShutdownFile = ".kafka_cleanshutdown"
 
 // cleanShutdownContent is what Kafka 3.9 writes. With ZooKeeper the broker epoch is always −1;
@@ -39,7 +39,6 @@ func (d *directory) consumeMarker() (clean bool, err error) {
 	return clean, nil
 }
 
-// writeMarker writes the marker: the directory can be opened without recovery.
 func (d *directory) writeMarker() error {
 	if err := vfs.WriteFileAtomic(d.fs, d.join(cleanShutdownFile), []byte(cleanShutdownContent)); err != nil {
 		return fmt.Errorf("write the clean-shutdown marker: %w", err)

@@ -23,7 +23,6 @@ var (
 	errMetaFlipped = errors.New("one bit differs from its copy in " + metaCopyFile)
 )
 
-// metaFiles is the content of meta.properties and of its copy.
 type metaFiles struct {
 	exists   bool
 	original []byte

@@ -5,7 +5,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
-// writeDamage writes the metrics of damage and of the scrubber.
 func (s *Store) writeDamage(w *metrics.Writer) {
 	current := s.Damage.currentByDirectory()
 	w.Family("gracchus_log_directory_damage", metrics.GaugeKind,

@@ -10,8 +10,7 @@ import (
 // Monitor handles log directories that fail or hang, and tells its subscribers. One goroutine handles
 // failures, and another one checks the writes. Subscribers are called without locks.
 //
-// A directory "hangs" if it has pending writes and none has completed for slowWrite, a second. The Monitor logs that, but
-// tells no subscriber. The directory is "stalled" if that has lasted for stallTimeout. Other brokers should then lead its partitions.
+// The Monitor only logs a directory that hangs. It tells the subscribers once that directory is stalled.
 type Monitor struct {
 	dirs         Directories
 	table        *logTable
@@ -34,7 +33,6 @@ func (m *Monitor) OnDirFailure(f func(dir string, partitions []protocol.TopicPar
 // Call it before Start.
 func (m *Monitor) OnAllFailed(f func(error)) { m.onAllFailed.add(f) }
 
-// run watches the directories until ctx ends.
 func (m *Monitor) run(ctx context.Context) {
 	// Check at a fraction of slowWrite and of stallTimeout, so that a hang or a stall is noticed without much delay.
 	interval := slowWrite / 2
@@ -66,8 +64,8 @@ func (m *Monitor) handleFailure(d *directory) {
 		for _, pl := range gone {
 			pl.log.Abandon()
 		}
-		d.removals.abandonOpenLogs() // the logs that were waiting to be deleted
-		d.release()                  // unlocks the directory, so that the disk can be unmounted
+		d.removals.abandonOpenLogs()
+		d.release()
 	})
 	if err := m.dirs.requireOnline(); err != nil {
 		for _, f := range m.onAllFailed.all() {
@@ -87,7 +85,7 @@ func (m *Monitor) OnStall(f func(dir string, stalled bool, partitions []protocol
 func (m *Monitor) checkWrites(now time.Time) {
 	for d := range m.dirs.online() {
 		hungBefore := d.Hangs()
-		stalledOrRecovered := d.writes.update(now, m.stallTimeout) // updates d.Hangs and d.Stalled
+		stalledOrRecovered := d.writes.update(now, m.stallTimeout)
 		if !hungBefore && d.Hangs() {
 			pending, _ := d.writes.slots.count()
 			d.logger.Warn("log directory hangs: its partitions wait until a write completes", "dir", d.path, "writes", pending)

@@ -11,18 +11,18 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// Move is the move of a partition to another log directory. The target is a log of its own, the future log, in a directory with the
-// suffix -future. The records are copied to it while the partition stays in use. After a crash, Gracchus or Kafka continues to copy.
+// Move is the move of a partition to another log directory. The future log is in a directory with the suffix -future. The records
+// are copied to it while the partition stays in use. After a crash, Gracchus or Kafka continues to copy.
 //
-// One goroutine calls Next until the copy is done. It then calls Switch and Complete, which make the future log the partition's log.
-// Any goroutine may cancel the move.
+// One goroutine calls Next until the future log has all records. It then calls Switch and Complete, which make the future log the
+// partition's log. Any goroutine may cancel the move.
 //
-// Compaction of both logs is paused during the copy. It resumes for the log that stays: the new one after Switch, and the old one
-// if the move is given up.
+// Compaction of both logs is paused during the move. It resumes for the log that stays: the new one after Switch, and the old one if
+// the move is given up.
 type Move struct {
-	table *logTable     // the broker's logs and moves
-	to    *partitionLog // the future log
-	// from is the current log. copier copies it to the future log.
+	table *logTable
+	to    *partitionLog
+	// from is the current log. copier copies its records to the future log.
 	//
 	// Both are nil while the partition has no log in use: its log directory is offline, or the broker has not yet been told to lead or
 	// follow it. Such a move only waits in the table. Other packages never get it, so the exported methods do not check for nil.
@@ -66,12 +66,12 @@ func (m *Move) SaveOffsets() error { return m.to.dir.checkpoints.update(logStart
 
 // Cancel ends the move and deletes the future log. It does nothing if the move has ended.
 func (m *Move) Cancel() error {
-	release, _, err := m.table.claim(m.to.tp) // keeps others from creating, deleting or moving the partition
+	release, _, err := m.table.claim(m.to.tp)
 	if err != nil {
 		return err
 	}
 	defer release()
-	if m.table.moveOf(m.to.tp) != m { // the move has ended
+	if m.table.moveOf(m.to.tp) != m {
 		return nil
 	}
 	return m.dropFuture()

@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// When a partition has been copied to another log directory, the new log (Move.to, so far the future log) replaces the old one
-// (Move.from). As in Kafka, that takes three steps:
+// At the end of a move, the new log (Move.to, so far the future log) replaces the old one (Move.from). As in Kafka, that takes three
+// steps:
 //
 //  1. The new log's partition directory gets its final name, such as orders-0. The partition uses it from here on.
 //  2. All records, the log start offset and this name become durable.
@@ -69,7 +69,7 @@ func (m *Move) checkReady(current *partitionLog) error {
 
 // promoteFuture is step 1. It gives the future log the partition's name, and the current log's offsets and producer states.
 func (m *Move) promoteFuture() error {
-	// Another topic may have taken the name during the copy.
+	// Another topic may have taken the name during the move.
 	if err := m.to.dir.checkNameIsFree(m.to.tp, m.to.log.Metadata.TopicID()); err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (m *Move) deleteOld() error {
 	case err != nil:
 		return err
 	default:
-		d.removals.add(path, time.Now(), m.from.log) // the files are removed later
+		d.removals.add(path, time.Now(), m.from.log)
 	}
 	async.Signal(d.checkpointRequest)
 	return d.fs.SyncDir(d.path)
@@ -126,13 +126,13 @@ func (m *Move) deleteOld() error {
 // full. If that disk fails now, the old log stays on the source disk, and the next start finds it.
 func (m *Move) Complete() error {
 	defer m.switching.releaseClaim()
-	m.to.checkFlushInterval() // tells the destination's flusher if this log has a short flush.ms
+	m.to.checkFlushInterval()
 	m.from.dir.forget(m.from) // removes the old log from the source's checkpoint files
 	err := m.syncNewLog()
 	if err == nil { // until now, a power failure could bring the old log back
 		m.from.dir.limits.remove(m.from)
 	}
-	async.Signal(m.to.dir.checkpointRequest) // asks for an update of the checkpoint files in the background
+	async.Signal(m.to.dir.checkpointRequest)
 	if err != nil {
 		m.abandonOld()
 		return storageError(err)

@@ -11,12 +11,10 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// Mover begins moves of partitions between log directories, and continues those that a restart has interrupted. A [Move] copies
-// the partition's current log (Move.from) to a "future log" in the target directory (Move.to), which replaces it at the end.
-// After a restart, Move.from is nil until the partition's current log has been loaded or created, and attached to the future log.
+// Mover begins moves of partitions between log directories, and continues those that a restart has interrupted. After a restart,
+// Move.from is nil until the partition's current log has been loaded or created, and attached to the future log.
 //
-// Any goroutine may call the methods. They "claim" the partition that they change: that is a lock which keeps other goroutines
-// from creating, deleting or moving it.
+// Any goroutine may call the methods. They claim the partition that they change.
 type Mover struct {
 	dirs   Directories
 	table  *logTable
@@ -112,12 +110,12 @@ func (mv *Mover) checkSpace(current *partitionLog, target *directory) error {
 	return nil
 }
 
-// attach connects a future log with the current log, and begins the copy. The new Move replaces any earlier one
-// of the partition in the table. After a restart, attach must be called before anything is
-// appended to the current log, see commitlog.Log.BeginCopy. If it fails, the future log is deleted.
+// attach connects a future log with the current log, and begins to copy the records. The new Move replaces any earlier one of
+// the partition in the table. After a restart, attach must be called before anything is appended to the current log, see
+// commitlog.Log.BeginCopy. If it fails, the future log is deleted.
 func (mv *Mover) attach(future, current *partitionLog) (*Move, error) {
-	// Compaction pauses during the copy. Otherwise the copy could get a record but miss its tombstone, if compaction removed both
-	// in between.
+	// Compaction pauses during the move. Otherwise the future log could get a record but miss its tombstone, if compaction
+	// removed both in between.
 	current.log.Compactor.Pause()
 	future.log.Compactor.Pause()
 	m := &Move{table: mv.table, to: future, from: current}
@@ -125,7 +123,7 @@ func (mv *Mover) attach(future, current *partitionLog) (*Move, error) {
 	m.copier, err = current.log.BeginCopy(future.log)
 	if err != nil {
 		current.log.Compactor.Resume()
-		m.from = nil // no copy has begun, so dropFuture must not end one
+		m.from = nil // the copying has not begun, so dropFuture must not end it
 		dropErr := m.dropFuture()
 		return nil, errors.Join(err, dropErr)
 	}

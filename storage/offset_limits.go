@@ -100,7 +100,6 @@ func (o *offsetLimits) removeStale(tp protocol.TopicPartition) error {
 	return o.rewrite()
 }
 
-// run works until ctx ends.
 func (o *offsetLimits) run(ctx context.Context) {
 	ticker := time.NewTicker(limitCheckInterval)
 	defer ticker.Stop()
@@ -142,7 +141,6 @@ func (o *offsetLimits) measure(now time.Time) (idle []*partitionLog) {
 	return idle
 }
 
-// headroomFor returns the headroom of a log that gets this many records in an interval.
 func headroomFor(appended int64) int64 { return max(minOffsetHeadroom, headroomIntervals*appended) }
 
 // syncIdle syncs logs, so that their entries can go. There may be thousands, so it renews the limits of other logs in between.

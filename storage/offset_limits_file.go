@@ -18,7 +18,6 @@ import (
 // stop removes it. Kafka ignores it. The entries of each write end with a trailer, which has their checksum.
 const limitsFile = "gracchus-offset-limits"
 
-// savedLimits is the content of that file at the broker's start.
 type savedLimits struct {
 	limits     map[protocol.TopicPartition]int64
 	areUnknown bool // any log may have acknowledged any offset

@@ -33,17 +33,17 @@ func (l logOpener) open(
 	o.Logger = d.logger
 	o.OnTruncate = d.checkpointAfterTruncation
 	o.OnDamage = d.noteDamage
-	o.Disk = d              // tells the log whether the disk hangs
-	o.Observer = &d.changes // learns which logs have work for the periodic tasks
-	o.Space = &d.space      // decides which appends a full disk accepts
+	o.Disk = d
+	o.Observer = &d.changes
+	o.Space = &d.space
 	o.Limits = &d.limits
-	o.Aside = asideWriter{d} // saves the committed records that a truncation removes
+	o.Aside = asideWriter{d}
 	return commitlog.Open(o)
 }
 
 // create creates a log in a sub-directory of d. The topic id may be zero. If the log replaces one that was lost in a power
-// failure, o has what is known of that one, such as its high watermark. The caller has locked tp with logTable.claim, and
-// has added it to the number of partitions in d.
+// failure, o has what is known of that one, such as its high watermark. The caller has claimed tp, and has added it to the
+// number of partitions in d.
 func (l logOpener) create(
 	d *directory, name string, tp protocol.TopicPartition, id protocol.TopicID, cfg *config.Topic, o commitlog.Options,
 ) (*partitionLog, error) {

@@ -18,15 +18,15 @@ type partitionLog struct {
 	log *commitlog.Log
 
 	// Guarded by dir.checkpoints.mu.
-	savedOffsets [checkpointKinds]int64 // the entries in the checkpoint files, or noEntry
+	savedOffsets [checkpointKinds]int64
 	removed      bool
 
 	inUse atomic.Bool // the store's table of partitions has this log as the current one for tp
 
 	scrubbedAtMS atomic.Int64 // when the scrubber last reached the end of the log, in Unix milliseconds; 0 if it has not yet
 
-	// Only the flusher of dir, which syncs logs in the background, uses these.
-	inFlusherList           bool      // the log is in the flusher's list of logs to look after
+	// Only the flusher of dir uses these.
+	inFlusherList           bool
 	unsyncedSince           time.Time // the time of the oldest unsynced append, or earlier; zero if everything is synced
 	lastCheckpointAt        time.Time // when the flusher last called Checkpoint, or when the log was opened
 	checkpointSkippedOffset int64     // the end offset at which a Checkpoint was last skipped, because there were too few new records

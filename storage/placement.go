@@ -17,7 +17,7 @@ const maxPreferred = 100_000
 // partitions that have no log yet. Any goroutine may call its methods.
 type Placement struct {
 	dirs  Directories
-	table *logTable // the logs that exist
+	table *logTable
 
 	reserving sync.Mutex // held from the choice of a directory until the partition is counted there
 
@@ -80,7 +80,7 @@ func (p *Placement) candidates(tp protocol.TopicPartition) []*directory {
 		unwritable[d] = d.space.full.Load() || d.Hangs()
 	}
 	slices.SortStableFunc(online, func(a, b *directory) int {
-		return cmp.Or( // boolCompare puts false first
+		return cmp.Or(
 			boolCompare(a.path != preferred, b.path != preferred),
 			boolCompare(unwritable[a], unwritable[b]),
 			cmp.Compare(counts[a], counts[b]),
@@ -102,7 +102,6 @@ func (p *Placement) lostHighWatermark(tp protocol.TopicPartition) int64 {
 	return p.missing[tp]
 }
 
-// forgetLostLog drops the high watermark of a partition whose directory was missing.
 func (p *Placement) forgetLostLog(tp protocol.TopicPartition) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

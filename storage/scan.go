@@ -27,11 +27,11 @@ func (ds Directories) scan() ([]*foundDir, error) {
 	for d := range ds.online() {
 		names, err := subdirectories(d.fs, d.path)
 		if err != nil {
-			d.fail(fmt.Errorf("list: %w", err)) // takes the log directory offline
+			d.fail(fmt.Errorf("list: %w", err))
 			continue
 		}
 		for _, name := range names {
-			if foreignDir(name) { // one of Kafka's own, such as its cache of remote indexes
+			if foreignDir(name) {
 				continue
 			}
 			tp, kind, err := parseDirName(name)

@@ -14,7 +14,7 @@ import (
 )
 
 // uniqueDirs finds duplicates among the partition directories at the broker's start. A partition may have only one log in use (liveDir),
-// and one copy that a move between log directories builds (futureDir). The map has the directory that stays, of those found so far.
+// and one future log (futureDir). The map has the directory that stays, of those found so far.
 type uniqueDirs map[partitionAndKind]*foundDir
 
 type partitionAndKind struct {
@@ -49,20 +49,20 @@ func (u uniqueDirs) add(f *foundDir) error {
 // be needed. a and b have the same kind.
 func obsoleteOf(a, b *foundDir) *foundDir {
 	switch {
-	case a.kind == futureDir: // both are only copies of the log in use, so either can go
+	case a.kind == futureDir: // both are only future logs, so either can go
 		return b
 	case b.isUnfinishedCreation():
 		return b
 	case a.isUnfinishedCreation():
 		return a
 	}
-	// The broker may have ended in the last step of a move between log directories, in which the copy replaces the original.
-	// A log supersedes another if it ends in a later leader epoch, or in the same epoch and is at least as long. Supersedes has
-	// special rules for logs that are empty or damaged, or belong to different topics.
+	// The broker may have ended in the last step of a move between log directories, in which the future log replaces the
+	// current one. A log supersedes another if it ends in a later leader epoch, or in the same epoch and is at least as long.
+	// Supersedes has special rules for logs that are empty or damaged, or belong to different topics.
 	logA, errA := commitlog.Summarize(a.dir.fs, a.dir.join(a.name))
 	logB, errB := commitlog.Summarize(b.dir.fs, b.dir.join(b.name))
 	switch {
-	case errA != nil || errB != nil: // the logs cannot be compared, so both may be needed
+	case errA != nil || errB != nil:
 		return nil
 	case logA.Supersedes(logB) && logB.Supersedes(logA) && a.recoveryPoint() < b.recoveryPoint():
 		return a // the logs look equal, but this one has the lower recovery point: its end may be only in the page cache

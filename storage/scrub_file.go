@@ -29,7 +29,6 @@ type scrubFile struct {
 	request chan struct{} // asks for a write
 }
 
-// savedScrub is the state in the file.
 type savedScrub struct {
 	savedJobs
 	savedHistory
@@ -83,7 +82,7 @@ func (f *scrubFile) run(ctx context.Context) {
 			f.saveSoon()
 			gap = scrubSaveRetry
 		}
-		_ = async.Sleep(ctx, gap) // the loop checks ctx
+		_ = async.Sleep(ctx, gap)
 		if ctx.Err() != nil {
 			break
 		}

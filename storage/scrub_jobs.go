@@ -50,7 +50,6 @@ func (j *scrubJobs) restore(saved savedJobs) {
 	j.saved = saved
 }
 
-// snapshot returns a copy for the file.
 func (j *scrubJobs) snapshot() savedJobs {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -98,7 +97,6 @@ func (j *scrubJobs) request(scrub replicastatus.Scrub) error {
 	return nil
 }
 
-// forgetRequest removes the request for a topic, if there is one.
 func (j *scrubJobs) forgetRequest(topic string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -156,7 +154,6 @@ func (j *scrubJobs) beginPass(scrub replicastatus.Scrub) *scrubJob {
 	return j.saved.Pass
 }
 
-// read returns a copy of a job.
 func (j *scrubJobs) read(job *scrubJob) scrubJob {
 	j.mu.Lock()
 	defer j.mu.Unlock()

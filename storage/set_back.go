@@ -7,8 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
-// A log is "set back" if an older state of its files has replaced the last one, as with a snapshot of the disk. The files agree
-// with each other then, so only something outside of them can show the loss:
+// If a log was set back, its files still agree with each other. So only something outside of them can show the loss:
 //
 //   - ZooKeeper knows a later generation of the log directory (Generations).
 //   - Another replica has committed records that the log lacks (NoteSetBack).

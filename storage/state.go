@@ -84,7 +84,7 @@ func (ds Directories) stateDir(name string) (*directory, error) {
 	for d := range ds.online() {
 		return d, nil
 	}
-	return nil, ds.requireOnline() // the error that no directory is online
+	return nil, ds.requireOnline()
 }
 
 // writePrivate is vfs.WriteFileAtomic with mode 0600.

@@ -14,8 +14,8 @@ import (
 // could not be closed, or if the previous stop was unclean and some logs have not been loaded since. ctx bounds the
 // closing of the logs.
 //
-// A directory is "stalled" if none of its pending writes completes for a while (see defaultStopStallTimeout). Stop leaves such a
-// directory as after a crash, and the error says so.
+// Stop leaves a directory as after a crash if none of its pending writes completes for defaultStopStallTimeout, and the error
+// says so.
 //
 // No log may be used after Stop is called. Stop may be called in any state of the Store. A
 // second call does nothing.
@@ -24,7 +24,7 @@ func (s *Store) Stop(ctx context.Context) error {
 	if alreadyStopped {
 		return nil
 	}
-	if s.cancel != nil { // it is nil if the Store was never started
+	if s.cancel != nil {
 		s.cancel()
 	}
 	s.running.Wait()
@@ -50,7 +50,7 @@ func (s *Store) stopCleaner(ctx context.Context, stalled stalledDirectories) err
 // stopDirectories stops all directories in parallel, and waits until each has stopped or stalled.
 func (s *Store) stopDirectories(ctx context.Context, stalled stalledDirectories) (errs []error) {
 	logs := s.table.removeAllLogs()
-	workers := cmp.Or(s.cfg.LoadWorkers, closeWorkers) // LoadWorkers, if it is set, also applies to the closing
+	workers := cmp.Or(s.cfg.LoadWorkers, closeWorkers)
 	results := make(map[*directory]chan error, len(s.Directories))
 	for _, d := range s.Directories {
 		done := make(chan error, 1)

@@ -11,20 +11,20 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// stop closes the logs of one directory, writes its checkpoints and the clean-shutdown marker, and unlocks it. doubts lists the logs
-// that could have lost records, and is saved for the next start.
+// stop closes the logs of one directory, writes its checkpoints and the clean-shutdown marker, and unlocks it. It saves the doubts
+// for the next start.
 func (d *directory) stop(ctx context.Context, logs []*partitionLog, doubts *Doubts, workers int) error {
 	defer d.release()
 	d.running.Wait()
 	var errs []error
-	if d.online() && d.loaded.Load() { // loaded means that every log in the directory has been opened
+	if d.online() && d.loaded.Load() {
 		err := doubts.save(d)
 		errs = append(errs, d.taint(err))
 		err = d.checkpoints.update(highWatermarks)
 		errs = append(errs, d.taint(err))
 	}
 	errs = append(errs, d.closeLogs(ctx, logs, workers))
-	d.removals.abandonOpenLogs() // the logs that wait for their deletion
+	d.removals.abandonOpenLogs()
 	if d.online() {
 		err := d.writeLastCheckpoints()
 		errs = append(errs, d.taint(err))
@@ -91,7 +91,7 @@ func (d *directory) closeLogs(ctx context.Context, logs []*partitionLog, workers
 func (d *directory) runCloseStep(
 	ctx context.Context, logs []*partitionLog, workers int, step func(*partitionLog) error,
 ) (succeeded []*partitionLog, errs []error) {
-	var mu sync.Mutex // guards abandoned and errs
+	var mu sync.Mutex
 	abandoned := map[*partitionLog]bool{}
 	abandon := func(pl *partitionLog, err error) {
 		pl.log.Abandon()

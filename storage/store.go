@@ -37,7 +37,7 @@ type Store struct {
 	Generations Generations // shows which directories were set back to an older state
 	Damage      Damage      // knows which logs are damaged
 	Scrubber    Scrubber    // looks for damage in the background
-	table       *logTable   // the open logs
+	table       *logTable
 	opener      logOpener
 	cleaner     *cleaner.Cleaner // retention and compaction
 
@@ -71,7 +71,6 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 	table := newLogTable()
 	failed := make(chan *directory, len(cfg.Dirs)) // a directory that fails sends itself to the Monitor
 	for _, path := range paths {
-		// Retrying wraps fsys, so that an operation is repeated if the process has run out of file descriptors.
 		d := newDirectory(path, files.Retrying(fsys), cfg.ReserveBytes, failed, logger)
 		d.table = table
 		d.appends.limit = cmp.Or(cfg.AppendBytes, d.appends.limit)
@@ -99,7 +98,6 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 }
 
 func (s *Store) newCleaner() *cleaner.Cleaner {
-	// The cleaner also gets the future logs, which are the copies that the Mover is writing in other directories.
 	allLogs := func() iter.Seq[*commitlog.Log] { return s.table.withFutures(s.table.onlineLogs()) }
 	return cleaner.New(cleaner.Config{
 		InitialDelay:  s.cfg.InitialTaskDelay,

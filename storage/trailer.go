@@ -6,7 +6,7 @@ import (
 	"hash/crc32"
 )
 
-// A "trailer" gives a small text file a checksum that its other readers do not see. It is white space at the end of the last line:
+// A trailer gives a small text file a checksum that its other readers do not see. It is white space at the end of the last line:
 // some 32-bit numbers, and then the CRC32C of everything before it. A space is the bit 0, and a tab the bit 1. Kafka skips that
 // white space, and leaves it out when it rewrites the file. So a trailer never outlasts the content that it describes.
 

@@ -63,7 +63,7 @@ func (w *watchedFS) track(op func() error) error {
 }
 
 // changeNames runs op, which adds or removes the given names. tolerated is an error of op that is no failure of the disk, or nil.
-// On a full disk, op gets space that the directory keeps in reserve. On a copy-on-write file system even a removal needs that.
+// On a full disk, op gets space from the reserve. On a copy-on-write file system even a removal needs that.
 func (w *watchedFS) changeNames(op func() error, tolerated error, names ...string) error {
 	if err := w.dir.err(); err != nil {
 		return err

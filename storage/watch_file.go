@@ -12,7 +12,7 @@ import (
 // directory offline. The further arguments of those calls are errors that do not count as a failure of the disk.
 type watchedFile struct {
 	vfs.File
-	dirFS      *watchedFS      // the file system of the log directory
+	dirFS      *watchedFS
 	hasRecords bool            // true for a segment, false for an index or a checkpoint
 	syncBudget smallSyncBudget // counts the unsynced bytes, to tell whether the next sync is small
 }
@@ -43,7 +43,7 @@ func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
 	f.syncBudget.spend(int64(n))
 	took := f.dirFS.dir.writes.end(write)
 	f.dirFS.dir.writeTimes.Observe(int64(took))
-	if vfs.IsNoSpace(err) { // write again with space that the directory keeps in reserve, if this file may use it
+	if vfs.IsNoSpace(err) { // write again with space from the reserve, if this file may use it
 		bytesToLeave, mayUse := f.reserveFloor() // a part of the reserve may be kept for more important writes
 		if !mayUse {
 			return n, f.dirFS.checkAllowingFull(err)
@@ -59,8 +59,8 @@ func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// Sync syncs the file. A file with only a few new records joins a "round", which syncs several files together at a lower cost.
-// Sync then syncs the names in the log directory, so that the file's partition directory can be found after a power loss.
+// Sync syncs the file. A file with only a few new records joins a round (syncRounds). Sync then syncs the names in the log
+// directory, so that the file's partition directory can be found after a power loss.
 func (f *watchedFile) Sync() error {
 	if err := f.dirFS.dir.err(); err != nil {
 		return err

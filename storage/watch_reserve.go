@@ -8,8 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// A log directory has a reserve: a file that only holds disk space. This file decides which operations get some of that space when the
-// disk is full.
+// This file decides which operations get some of the reserve when the disk is full.
 
 // withReserve runs op, which changes the directory. While op finds no space, it releases a part of the reserve and runs op again.
 func (w *watchedFS) withReserve(op func() error) error { return w.withReserveAbove(0, op) }
@@ -51,7 +50,7 @@ func (f *watchedFile) reserveFloor() (floor int64, mayUse bool) {
 // holdsRecords reports whether a file has records. Only such files are large enough to use up the reserve. They are:
 //   - a segment's log file,
 //   - the file that compaction writes to replace it (.cleaned),
-//   - an unfinished copy of the records that a truncation removes, which is saved for the operator.
+//   - an unfinished copy of records that are set aside.
 func holdsRecords(name string) bool {
 	return filepath.Ext(strings.TrimSuffix(name, ".cleaned")) == ".log" || strings.HasSuffix(name, asideSuffix+unfinishedSuffix)
 }

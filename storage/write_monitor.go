@@ -17,14 +17,11 @@ const (
 )
 
 // writeMonitor watches the operations that change a log directory, to notice a disk on which they neither complete nor fail.
-// Such a disk must delay only its own partitions.
+// Such a disk must delay only its own partitions. So code that serves several directories checks Hangs, and does not get stuck
+// on this one.
 //
-// There are two levels:
-//
-//   - The directory "hangs" if no pending operation has completed for slowWrite. Code that serves several directories checks
-//     Hangs, so that it does not get stuck on this one.
-//   - It is "stalled" after it has hung for gracchus.log.dir.stall.timeout.ms. Other brokers should then lead its partitions
-//     (see [Monitor.OnStall]). The stall ends when it has not hung for recoveryTime, or for that timeout if it is shorter.
+//   - A stall ends when the directory has not hung for recoveryTime, or for gracchus.log.dir.stall.timeout.ms if that is
+//     shorter.
 //
 // Any goroutine may call the methods begin and end, but only one calls update.
 type writeMonitor struct {
@@ -36,13 +33,12 @@ type writeMonitor struct {
 	stalled atomic.Bool
 
 	// Used by update only.
-	lastEnded       int64     // the number of ended operations at the previous call
+	lastEnded       int64
 	noProgressSince time.Time // since when operations are pending and none has ended; zero: none is pending
 	lastHung        time.Time // when the directory last hung
 	lastSlowLog     time.Time
 }
 
-// pendingWrite is an operation between begin and end.
 type pendingWrite struct {
 	slot  *writeSlot
 	begun time.Time
@@ -65,7 +61,6 @@ func (p *writeMonitor) end(w pendingWrite) (took time.Duration) {
 	return took
 }
 
-// raiseLongest sets longest to took, unless it is already greater.
 func (p *writeMonitor) raiseLongest(took int64) {
 	for {
 		longest := p.longest.Load()
@@ -117,9 +112,8 @@ func (p *writeMonitor) logSlow(now time.Time, logger *slog.Logger, dir string) {
 // Path, Hangs and Stalled implement commitlog.Disk.
 func (d *directory) Path() string { return d.path }
 
-// Hangs reports whether writes to the directory are pending and none has completed for a
-// second.
+// Hangs reports whether the directory hangs.
 func (d *directory) Hangs() bool { return d.writes.hanging.Load() }
 
-// Stalled reports whether the directory has hung for so long that other brokers should lead.
+// Stalled reports whether the directory is stalled.
 func (d *directory) Stalled() bool { return d.writes.stalled.Load() }

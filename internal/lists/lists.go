@@ -31,7 +31,7 @@ func Without[T comparable](list, drop []T) []T {
 // Distinct returns each element once, in ascending order. It returns nil for an empty list.
 func Distinct[T cmp.Ordered](list []T) []T { return slices.Compact(slices.Sorted(slices.Values(list))) }
 
-// Map returns the converted elements. The result is not nil.
+// Map returns the converted elements.
 func Map[T, U any](list []T, convert func(T) U) []U {
 	converted := make([]U, len(list))
 	for i, element := range list {

@@ -62,7 +62,6 @@ func versionOf(info *debug.BuildInfo) string {
 
 const commitDigits = 12
 
-// commitOf returns this module's commit from Go's build information, or "".
 func commitOf(info *debug.BuildInfo) string {
 	if info == nil {
 		return ""

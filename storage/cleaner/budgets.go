@@ -12,7 +12,7 @@ import (
 // the keys of a log. That memory is divided equally among the threads, and a running compaction counts as if it used its whole
 // share. The usages also say how often a log has waited for a thread (threadWaits), and how often keys did not fit (fullKeys).
 func (c *Cleaner) Budgets() []budget.Usage {
-	if c.cfg.Compaction == nil { // compaction is disabled
+	if c.cfg.Compaction == nil {
 		return nil
 	}
 	k := &c.compactor
@@ -44,7 +44,6 @@ func (c *Cleaner) countWaits(chosen *commitlog.Log, due []*commitlog.Log, now ti
 	delete(k.waiting, chosen)
 }
 
-// busyLogs returns how many logs are being compacted.
 func (k *compactor) busyLogs() (n int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -8,17 +8,16 @@
 // other. The work is only renaming, because the files are removed later. A disk that hangs
 // delays neither retention nor compaction on other disks.
 //
-// Compaction is for topics with cleanup.policy=compact. It keeps only the newest record of each
-// key. It takes the log with the largest dirty ratio first, and replaces its segments with
-// smaller ones.
+// Compaction is for topics with cleanup.policy=compact. It keeps only the newest record of each key. It takes the log with the
+// largest dirty ratio (the share of bytes not compacted yet) first, and replaces its segments with smaller ones.
 //
 // A compacted segment ends at the same offset as the segments that it replaces. If their last
 // records were removed, an empty batch keeps that offset. So a log cannot lose its end, recovery
 // sees no gaps, and after a crash it is clear which old segments a new one replaces. (Kafka writes
 // such a batch only at the end of the last segment.)
 //
-// Followers copy these empty batches like any others. But a response to a consumer skips leading empty
-// batches if records follow them, because some clients get stuck on a response without records.
+// Followers replicate these empty batches like any others. But a response to a consumer skips leading empty batches if records
+// follow them, because some clients get stuck on a response without records.
 //
 // The files of the package:
 //
@@ -103,7 +102,7 @@ func (c *Cleaner) Start(ctx context.Context) error {
 	background, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	c.cancel = cancel
 	if c.cfg.CheckInterval > 0 {
-		c.running.Go(func() { c.run(background) }) // retention
+		c.running.Go(func() { c.run(background) })
 	}
 	if c.cfg.Compaction != nil && c.cfg.Compaction().Enable {
 		c.running.Go(func() { c.runFirstThread(background) }) // it starts the other goroutines of compaction

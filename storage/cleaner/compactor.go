@@ -15,7 +15,7 @@ import (
 )
 
 // compactor is the state that all compaction threads share. A "thread" is a goroutine, as counted by log.cleaner.threads. Each
-// thread scans all logs, takes the one with the greatest dirty ratio (the share of bytes not compacted yet), and compacts it.
+// thread scans all logs, takes the one with the greatest dirty ratio, and compacts it.
 //
 // Concurrency: chooseMu is held by the thread that looks for a log, so that two threads never
 // take the same one. mu guards the fields below it. It is not held while a log is read, because
@@ -45,7 +45,6 @@ type state struct {
 	seen        bool      // the current scan has found the log, so it still exists
 }
 
-// update changes the state of a log. It adds one if necessary.
 func (k *compactor) update(log *commitlog.Log, change func(*state)) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -94,7 +93,7 @@ func (c *Cleaner) choose(ctx context.Context, now time.Time) (best candidate, fo
 	if found {
 		k.update(best.log, func(s *state) { s.busy = true })
 	}
-	c.countWaits(best.log, due, now) // updates waiting and threadWaits
+	c.countWaits(best.log, due, now)
 	return best, found
 }
 

@@ -16,15 +16,15 @@ import (
 //
 // The method copyBatch gets each batch, and appends what stays of it to the buffer c.out. The method flush writes that buffer.
 type copier struct {
-	*pass               // has the log, the key map and the buffers; it also reads segments (eachBatch) and throttles (account)
-	txns  *transactions // tracks the transactions of the batches so far
+	*pass
+	txns *transactions // tracks the transactions of the batches so far
 	// The old (legacy) message formats cannot store when a tombstone expires. Their tombstones are removed if their segment was last
 	// written before legacyHorizon.
 	legacyHorizon time.Time
 
 	to        *commitlog.Replacement       // the new segment
 	producers map[int64]producersLastBatch // by producer id
-	differs   bool                         // the copy is not the same as the original
+	differs   bool                         // the new segment differs from the old ones
 	// retainLegacy is true if the current segment was written after legacyHorizon, so that its legacy tombstones stay.
 	retainLegacy bool
 
@@ -68,13 +68,12 @@ func (c *copier) run(ctx context.Context, compaction *commitlog.Compaction, segm
 	c.stats.BytesRead += size
 	c.stats.BytesRetained += c.to.Size()
 	if len(segments) == 1 && !c.differs {
-		return nil // the copy is the same as the original
+		return nil // the new segment is the same as the old one
 	}
 	c.stats.Replaced += len(segments)
 	return c.to.Finish(modified)
 }
 
-// copySegment copies what stays of one old segment.
 func (c *copier) copySegment(ctx context.Context, s commitlog.Sealed) error {
 	return c.eachBatch(ctx, s, s.BaseOffset, func(b record.Batch, lastOffset int64) (more bool, err error) {
 		if err := c.copyBatch(b, lastOffset); err != nil {
@@ -137,7 +136,6 @@ func (c *copier) appendEnd() {
 	}
 }
 
-// flush writes the batches in c.out to the new segment.
 func (c *copier) flush(ctx context.Context) error {
 	if len(c.out) == 0 {
 		return nil

@@ -11,7 +11,7 @@ import (
 
 // appendNeededRecords appends a batch to c.out, with only the records that are still needed. It appends nothing if there are none.
 func (c *copier) appendNeededRecords(b record.Batch) (record.Retained, error) {
-	if b.Magic() < 2 { // an old message format
+	if b.Magic() < 2 {
 		return c.appendIf(b, record.Horizon{}, c.isNeededFunc(c.retainLegacy))
 	}
 	horizonMS, hasHorizon := b.DeleteHorizon()
@@ -73,5 +73,5 @@ func (c *copier) isNeededFunc(keepTombstones bool) func(record.Outline) bool {
 // the time in ms until which they stay.
 func (c *copier) newHorizonMS() int64 {
 	now := c.now.UnixMilli()
-	return now + min(c.cfg.DeleteRetentionMS, math.MaxInt64-now) // min prevents an overflow
+	return now + min(c.cfg.DeleteRetentionMS, math.MaxInt64-now)
 }

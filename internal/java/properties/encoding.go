@@ -10,7 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text/bom"
 )
 
-// encoding is the encoding of a file without a byte order mark.
 type encoding int
 
 const (
@@ -29,7 +28,6 @@ var errNUL = errors.New("the file has NUL bytes: it is damaged, or UTF-16 withou
 func Marked(data []byte) bool { return bom.Present(data) }
 
 // decode returns the text of a file as UTF-16 units. Java's strings consist of these, and the escape \uXXXX stands for one.
-// unmarked is the encoding to assume if the file has no byte order mark.
 func decode(data []byte, unmarked encoding) ([]uint16, error) {
 	switch {
 	case bytes.HasPrefix(data, markUTF32LE), bytes.HasPrefix(data, markUTF32BE):

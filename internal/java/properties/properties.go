@@ -18,7 +18,7 @@ func Parse(data []byte) (map[string]string, error) { return parse(data, latin1) 
 // ParseUTF8 is like Parse, but reads files without a byte order mark as UTF-8.
 func ParseUTF8(data []byte) (map[string]string, error) { return parse(data, utf8Text) }
 
-// parse reads a file. unmarked is the encoding to assume if it has no byte order mark.
+// parse assumes the encoding unmarked if the file has no byte order mark.
 func parse(data []byte, unmarked encoding) (map[string]string, error) {
 	text, err := decode(data, unmarked)
 	if err != nil {
@@ -40,7 +40,7 @@ func parse(data []byte, unmarked encoding) (map[string]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", r.first, err)
 		}
-		found[k] = v // the last value counts
+		found[k] = v
 	}
 }
 
@@ -67,7 +67,7 @@ func (r *reader) logicalLine() (logical []uint16, ok bool) {
 		if !endsWithEscape(line) {
 			return append(logical, line...), true
 		}
-		logical = append(logical, line[:len(line)-1]...) // without the backslash
+		logical = append(logical, line[:len(line)-1]...)
 	}
 	return logical, len(logical) > 0
 }

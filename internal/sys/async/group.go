@@ -56,7 +56,6 @@ func (g *Group) StopWithin(ctx context.Context) error {
 	return WaitGroup(ctx, &g.running)
 }
 
-// end cancels the context of the goroutines, and keeps new ones from starting.
 func (g *Group) end() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -1,4 +1,7 @@
 // Package budget counts what many goroutines use of a limited resource, usually memory.
+//
+// A budget is a limit on such a resource, such as the memory for requests. A shortage means that work has waited or was
+// refused, because a budget was full.
 package budget
 
 import "sync/atomic"

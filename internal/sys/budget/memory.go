@@ -2,8 +2,8 @@ package budget
 
 // Memory is a limit of bytes that refuses what does not fit, and counts these refusals. It is safe for concurrent use.
 type Memory struct {
-	Counter   // has the Limit, and counts the bytes in use
-	Shortages // counts the refusals
+	Counter
+	Shortages
 }
 
 // Take counts n more bytes if they fit, and reports whether they do.

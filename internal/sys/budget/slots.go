@@ -17,7 +17,7 @@ type Slots struct {
 	// brokers in different testing/synctest bubbles share some slots, and all waiters of a Weighted must be in one bubble.
 	taken   chan struct{}
 	waiting atomic.Int64
-	waits   Shortages // the number and the total time of the waits, for the metrics
+	waits   Shortages
 }
 
 // NewSlots returns a semaphore with n slots, but at least one.

@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// Usage describes one budget at one moment. A budget is a limit on a resource, such as the memory for requests. The metrics
-// and the command gracchus doctor show the usage.
+// Usage describes one budget at one moment. The metrics and the command gracchus doctor show the usage.
 type Usage struct {
 	Name  string // the value of the metrics' label, such as "client_requests"
 	Limit int64

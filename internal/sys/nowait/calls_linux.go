@@ -7,8 +7,7 @@ import (
 	"unsafe"
 )
 
-// These calls use RawSyscall6, which does not tell the Go scheduler and so saves its bookkeeping. The socket must therefore be
-// non-blocking. The buffers must not be empty.
+// These calls use RawSyscall6. The socket must therefore be non-blocking. The buffers must not be empty.
 
 // read uses recvfrom(2). That is cheaper than read(2), which first makes checks that only files need.
 func read(socket uintptr, p []byte) (int, error) {

@@ -6,9 +6,8 @@ import (
 	"syscall"
 )
 
-// Conn is a TCP connection that reads and writes with this package's system calls, which are cheaper than those of package net
-// because they do not tell the Go scheduler. Deadlines, and Close by another goroutine, end a Read or Write as usual. One
-// goroutine may read while another one writes.
+// Conn is a TCP connection that reads and writes with this package's system calls. Deadlines, and Close by another goroutine,
+// end a Read or Write as usual. One goroutine may read while another one writes.
 type Conn struct {
 	*net.TCPConn
 	raw      syscall.RawConn

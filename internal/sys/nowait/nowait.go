@@ -17,4 +17,4 @@
 package nowait
 
 // maxPiece is the largest number of bytes that one call moves.
-const maxPiece = 1 << 20 // bytes
+const maxPiece = 1 << 20

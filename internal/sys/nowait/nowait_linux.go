@@ -12,8 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
 )
 
-// The system calls in this file, except Sendfile, never block. They are therefore made "raw": without telling Go's scheduler,
-// which saves CPU time. The garbage collector has to wait for a raw call, so one call moves at most maxPiece bytes.
+// The system calls in this file, except Sendfile, never block. They are therefore made raw: without telling Go's scheduler.
 
 // Supported reports whether Pread and Sendfile are available.
 const Supported = true
@@ -29,8 +28,8 @@ func Read(socket uintptr, p []byte) (int, error) {
 	}
 }
 
-// setReceiveLowWater makes a TCP socket readable only when n bytes are available (n > 0) or the
-// connection has ended. n is the socket's "low-water mark". The kernel enlarges the socket's buffer so that n bytes fit.
+// setReceiveLowWater makes a TCP socket readable only when n bytes are available (n > 0) or the connection has ended. The
+// kernel enlarges the socket's buffer so that n bytes fit.
 func setReceiveLowWater(socket uintptr, n int) error {
 	value := int32(n)
 	_, _, errno := syscall.RawSyscall6(syscall.SYS_SETSOCKOPT, socket, syscall.SOL_SOCKET, syscall.SO_RCVLOWAT,
@@ -39,7 +38,6 @@ func setReceiveLowWater(socket uintptr, n int) error {
 	return err
 }
 
-// unread returns how many bytes a TCP socket has for its reader.
 func unread(socket uintptr) (int, error) {
 	var n int32
 	_, _, errno := syscall.RawSyscall(syscall.SYS_IOCTL, socket, unix.SIOCINQ, uintptr(unsafe.Pointer(&n)))
@@ -58,7 +56,6 @@ func announceWindow(socket uintptr) {
 // its buffer is full or the connection has ended.
 func readable(socket uintptr) bool { return poll(socket, unix.POLLIN) }
 
-// hasEnded reports whether a socket gets no more bytes.
 func hasEnded(socket uintptr) bool { return poll(socket, unix.POLLRDHUP) }
 
 // poll reports whether a socket has one of the events, or an error.
@@ -125,7 +122,7 @@ func Pread(file uintptr, p []byte, offset int64) (int, error) {
 func Sendfile(socket, file uintptr, offset int64, n int) (int, error) {
 	for {
 		at := offset
-		sysmon.Enter() // makes frequent ordinary system calls cheaper, by keeping the runtime's monitoring thread awake
+		sysmon.Enter()
 		sent, err := syscall.Sendfile(int(socket), int(file), &at, min(n, maxPiece))
 		if err != syscall.EINTR {
 			return max(sent, 0), err

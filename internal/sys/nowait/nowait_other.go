@@ -23,11 +23,9 @@ func Read(socket uintptr, p []byte) (int, error) {
 // setReceiveLowWater would set SO_RCVLOWAT. It always fails here, because not every system supports that option.
 func setReceiveLowWater(uintptr, int) error { return syscall.ENOTSUP }
 
-// unread would return how many bytes wait in a socket. It always fails here. LowWater.Collect, which waits for bytes to
-// accumulate in a socket, then gives up at once.
+// unread always fails here, so LowWater.Collect gives up at once, before it would call the stubs below.
 func unread(uintptr) (int, error) { return 0, syscall.ENOTSUP }
 
-// These three stubs only let LowWater.Collect compile. It gives up before it would call them.
 func announceWindow(uintptr) {}
 func readable(uintptr) bool  { return true }
 func hasEnded(uintptr) bool  { return false }

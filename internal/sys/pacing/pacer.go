@@ -58,13 +58,13 @@ func (r *Rule) PauseAfter(step Work) time.Duration {
 type Work struct {
 	Bytes int
 	Took  time.Duration
-	// Copied and Arrived are set only when a growing log is copied. They are the records that were copied, and those that the
-	// original got meanwhile.
+	// Copied and Arrived are set only when a growing log is read into another log. They are the records that were transferred,
+	// and those that the first log got meanwhile.
 	Copied, Arrived int64
 }
 
-// Urgent reports whether the original grows so fast that a copy with pauses might never catch up: it has got more than one new
-// record for every four that were copied.
+// Urgent reports whether the log grows so fast that work with pauses might never catch up: it has got more than one new record
+// for every four that were transferred.
 func (w Work) Urgent() bool { return 4*w.Arrived > w.Copied }
 
 // Pacer divides work into steps. The zero value is ready. One goroutine at a time uses it.
@@ -94,7 +94,7 @@ func (p *Pacer) Add(w Work) {
 }
 
 // Next checks whether the work since the last pause amounts to r.Steps steps, a "round". If so, it starts a new round, and returns the
-// pause for one step. Urgent work (see Work.Urgent) need not reach StepTime, and gets no pause.
+// pause for one step. Urgent work need not reach StepTime, and gets no pause.
 func (p *Pacer) Next(r *Rule) (pause time.Duration, roundEnded bool) {
 	// Single steps are not tracked. Divide the work into equal parts, and test whether one part is a whole step.
 	steps := max(r.Steps, 1)

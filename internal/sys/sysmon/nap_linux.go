@@ -9,10 +9,6 @@ import (
 	"unsafe"
 )
 
-// This file has the goroutine that "naps": it sleeps in raw system calls, which the scheduler does not notice. Its processor (one
-// of GOMAXPROCS) therefore counts as used, which keeps the Go runtime's monitoring thread awake. Otherwise each system call of an
-// almost idle broker would pay for waking that thread. To make up for the occupied processor, GOMAXPROCS is raised by one.
-
 const (
 	// napDuration is the length of one sleep. It is below 10 ms, after which the monitoring thread would preempt the goroutine. A
 	// preemption costs more than a yield.
@@ -26,14 +22,14 @@ func (c *napControl) napWhileBusy(period time.Duration) {
 	defer c.napping.Store(false)
 	length := syscall.NsecToTimespec(int64(napDuration))
 	// Napping starts at a rate of burstCalls system calls in burstDuration. It ends only at half that rate, because a start is expensive.
-	callsToStart := uint64(burstCalls * period / burstDuration) // in one period
+	callsToStart := uint64(burstCalls * period / burstDuration)
 	callsToEnd := callsToStart / 2
 	var meter usage
 	meter.sample(time.Now()) // starts the measurement; the first pass below measures only an instant, and later ones a period
 	for {
 		callsBefore := c.calls.Load()
 		processorsInUse := meter.sample(time.Now())
-		hasExtra := extraProcessor.adjust(processorsInUse) // raises GOMAXPROCS, unless the processors are busy anyway
+		hasExtra := extraProcessor.adjust(processorsInUse)
 		if hasExtra {
 			for range period / napDuration {
 				sleep(&length)
@@ -103,7 +99,6 @@ type reservation struct {
 	isAdded   atomic.Bool
 }
 
-// remove removes the extra processor, if it exists.
 func (r *reservation) remove() {
 	r.recountIfDue()
 	r.setAdded(false)
@@ -135,7 +130,6 @@ func (r *reservation) recountIfDue() {
 	}
 }
 
-// setAdded sets GOMAXPROCS to the usual number, with or without the extra processor.
 func (r *reservation) setAdded(want bool) {
 	if want == r.isAdded.Load() {
 		return

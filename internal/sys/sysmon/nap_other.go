@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// napWhileBusy does nothing on this system. On Linux it sleeps in a raw system call, which keeps the Go runtime's monitoring thread
-// awake and so saves the cost of waking that thread again and again. That gain was measured only on Linux.
+// napWhileBusy does nothing on this system, because the gain of naps was measured only on Linux.
 func (c *napControl) napWhileBusy(time.Duration) {}
 
 // Processors returns how many processors Go uses.

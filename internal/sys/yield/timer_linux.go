@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file lets Pause sleep for less than a millisecond, which time.Sleep cannot do reliably on Linux. It uses timers of the kernel.
+// This file lets Pause sleep for less than a millisecond, which time.Sleep cannot do reliably on Linux.
 
 // kernelTimers is a small pool, which bounds the file descriptors that sleeps use. Each timer is opened on first use, and stays open.
 var kernelTimers [8]kernelTimer
@@ -35,7 +35,6 @@ func awaitKernelTimer(d time.Duration) bool {
 	return false
 }
 
-// await sets the timer to d, and waits until it expires.
 func (t *kernelTimer) await(d time.Duration) (err error) {
 	if t.file == nil {
 		t.fd, err = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)

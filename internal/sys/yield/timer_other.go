@@ -4,6 +4,5 @@ package yield
 
 import "time"
 
-// awaitKernelTimer reports whether it has waited on a precise timer of the kernel. Only Linux has one (timerfd), so here it
-// returns false at once, and the caller uses time.Sleep.
+// awaitKernelTimer returns false at once, because only Linux has a precise timer (timerfd). The caller then uses time.Sleep.
 func awaitKernelTimer(time.Duration) bool { return false }

@@ -65,7 +65,6 @@ func (l *Levels) find(name string) *levelVar {
 	return l.loggers[name]
 }
 
-// findOrAdd returns the level of a logger. If there is no such logger, it adds one without a level of its own.
 func (l *Levels) findOrAdd(name string) *levelVar {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -161,7 +160,6 @@ func (h handler) Enabled(ctx context.Context, level slog.Level) bool {
 	return h.Handler.Enabled(ctx, level)
 }
 
-// lowest returns the name of the lowest level that is logged.
 func (h handler) lowest() string {
 	for _, n := range names {
 		if h.Enabled(context.Background(), n.level) {

@@ -20,7 +20,7 @@ const (
 // value costs one atomic add. Readers get the quantiles of the last minutes.
 type Histogram struct {
 	counts [buckets]atomic.Uint64
-	recent Recent // earlier copies of the counts; the difference to one of them gives the values of the last minutes
+	recent Recent // earlier snapshots of the counts; the difference to one of them gives the values of the last minutes
 }
 
 // Observe counts a value. Values below zero count as zero.
@@ -35,7 +35,7 @@ func (h *Histogram) Since(begun time.Time) { h.Observe(int64(time.Since(begun)))
 // Sum returns about the sum of all values since the start.
 func (h *Histogram) Sum() float64 {
 	var d Distribution
-	d.add(h) // copies the atomic counts
+	d.add(h)
 	return sumOf(&d.counts)
 }
 

@@ -5,8 +5,6 @@ import (
 	"unicode/utf8"
 )
 
-// This file formats the labels of a sample for Prometheus, as in {topic="orders",partition="0"}.
-
 // Labels has the labels of a series, already formatted. That makes it twice as fast to write many samples
 // with the same labels.
 type Labels struct {

@@ -33,7 +33,6 @@ const (
 // NewFuncWriter returns a Writer that writes nothing, and passes each sample to onSample.
 func NewFuncWriter(onSample func(*Sample)) *Writer { return &Writer{onSample: onSample} }
 
-// pass gives a sample of the current metric to the reader.
 func (w *Writer) pass(value float64, labels []string) {
 	w.sample.Family = w.family
 	w.sample.Value = value

@@ -33,7 +33,6 @@ func (h *history[T]) since(now time.Time) *reading[T] {
 	return &(*h)[0]
 }
 
-// isDue reports whether a new reading should be remembered.
 func (h history[T]) isDue(now time.Time) bool {
 	return len(h) == 0 || now.Sub(h[len(h)-1].at) >= recentPause
 }

@@ -1,8 +1,8 @@
 // Package metrics counts what a broker does, and writes it for Prometheus.
 //
-// The components of the broker count in plain atomics. At start, each adds a function to the Registry, which reads its
-// counters whenever the metrics are requested. A metric therefore costs nothing until it is read, and this package imports no
-// component.
+// The components of the broker count in plain atomics. At start, each adds a function to the Registry, which reads its counters
+// whenever the metrics are requested. A metric therefore costs nothing until it is read, and this package imports no component.
+// ¶ As in Prometheus, a family is all samples with one metric name.
 package metrics
 
 import (
@@ -17,7 +17,7 @@ type Registry struct {
 }
 
 // Add adds a function that writes metrics. Several goroutines may call that function at once. All series of one metric name (a
-// Prometheus "family") must come from the same function, because the format needs them together.
+// family) must come from the same function, because the format needs them together.
 func (r *Registry) Add(write func(*Writer)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 // Kind is the type of a family in Prometheus' text format.
 type Kind string
 
-// The kinds of families. A family is all samples with one metric name. The quantiles of Kafka's own metrics do not use SummaryKind,
-// because dashboards for Kafka expect them as gauges with the label "quantile".
+// The kinds of families. The quantiles of Kafka's own metrics do not use SummaryKind, because dashboards for Kafka expect them as
+// gauges with the label "quantile".
 const (
 	CounterKind Kind = "counter"
 	GaugeKind   Kind = "gauge"
@@ -96,7 +96,6 @@ func OneIf(condition bool) int64 {
 // caller can save the time of computing them.
 func (w *Writer) WantsPartitions() bool { return !w.withoutPartitions }
 
-// drops reports whether a sample with these labels is dropped.
 func (w *Writer) drops(labels []string) bool {
 	if w.withoutPartitions {
 		for i := 0; i < len(labels); i += 2 {
@@ -186,13 +185,11 @@ func (w *Writer) Flush() error {
 	return w.err
 }
 
-// begin writes the line of a sample up to its value.
 func (w *Writer) begin(labels []string) {
 	w.buf = append(w.buf, w.family...)
 	w.buf = append(appendLabels(w.buf, labels), ' ')
 }
 
-// end ends the line of a sample, and flushes a full buffer.
 func (w *Writer) end() {
 	w.buf = append(w.buf, '\n')
 	if len(w.buf) >= flushAt {
@@ -202,7 +199,6 @@ func (w *Writer) end() {
 	}
 }
 
-// pauseIfDue pauses if the writer has worked for workTime.
 func (w *Writer) pauseIfDue() {
 	if time.Since(w.pausedAt) >= workTime {
 		time.Sleep(pause)

@@ -17,7 +17,7 @@ type TB interface {
 // A Poller repeats a check until it succeeds, or until a limit has passed.
 type Poller struct {
 	limit    time.Duration
-	interval time.Duration // the pause between two checks
+	interval time.Duration
 }
 
 const (

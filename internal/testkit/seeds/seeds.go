@@ -14,7 +14,6 @@ import (
 // race detector or with -short, n is reduced to a twentieth, but not to fewer than 5 seeds.
 func PowerLoss(t *testing.T, from, n uint64) (uint64, uint64) {
 	t.Helper()
-	// race.Every is above 1 if a test should try only some of its cases to save time.
 	if os.Getenv("GRACCHUS_POWERLOSS_SEEDS") == "" && race.Every(t) > 1 {
 		n = max(n/20, min(n, 5))
 	}
@@ -35,7 +34,6 @@ func Walk(t *testing.T, from, n uint64) (uint64, uint64) {
 	return number(t, "GRACCHUS_WALK_FROM", from), number(t, "GRACCHUS_WALK_SEEDS", n)
 }
 
-// number returns the number in an environment variable, or otherwise if the variable is not set.
 func number(t *testing.T, name string, otherwise uint64) uint64 {
 	t.Helper()
 	text := os.Getenv(name)

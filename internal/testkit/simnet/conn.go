@@ -44,7 +44,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 	for {
 		c.n.mu.Lock()
 		n, due, err := c.read(b, time.Now())
-		changed := c.in.changed // closed when something was sent, the deadline has changed, or the like
+		changed := c.in.changed
 		c.n.mu.Unlock()
 		if n > 0 || err != nil || len(b) == 0 { // a read into an empty buffer does not wait
 			return n, err
@@ -95,7 +95,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 	case c.in.over(now): // the other end's close, or a reset, has arrived
 		return 0, c.opError("write", syscall.EPIPE)
 	}
-	c.out.send(b, c.in) // needs c.in because a send may break both directions
+	c.out.send(b, c.in)
 	return len(b), nil
 }
 

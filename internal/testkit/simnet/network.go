@@ -44,13 +44,12 @@ type host struct {
 	left map[*Conn]bool // connection ends of the processes that the power loss ended
 }
 
-// link is the state of one direction between two hosts.
 type link struct {
 	Quality
-	cut     bool // see Cut
+	cut     bool
 	cutAt   time.Time
-	blocked bool             // see Block
-	rejects bool             // see Reject
+	blocked bool
+	rejects bool
 	dialed  int              // the number of dials so far
 	streams map[*stream]bool // the directions of connections that run over this link and may still deliver bytes
 }
@@ -269,7 +268,7 @@ func (n *Network) dial(ctx context.Context, p *Process, address string) (*Conn, 
 		return nil, fail(ErrRejected)
 	}
 	near, far := n.connect(p, l.process, there, rnd, n.random(back, nth, listenerWrites)) // the dialer's end, and the listener's
-	queued := l.put(far)                                                                  // for Accept
+	queued := l.put(far)
 	if !queued {
 		near.end(net.ErrClosed)
 		far.end(net.ErrClosed)

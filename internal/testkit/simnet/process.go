@@ -160,7 +160,6 @@ func (l *Listener) Close() error {
 	return err
 }
 
-// closeBacklog closes the connections that were not accepted.
 func (l *Listener) closeBacklog() {
 	for {
 		select {

@@ -38,7 +38,6 @@ func newStream(l *link, rnd *rand.Rand) *stream {
 	return s
 }
 
-// signal wakes the reader.
 func (s *stream) signal() {
 	close(s.changed)
 	s.changed = make(chan struct{})

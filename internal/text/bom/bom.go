@@ -63,7 +63,6 @@ func skip(r *bufio.Reader, mark []byte) bool {
 	return true
 }
 
-// utf16Reader turns UTF-16 into UTF-8.
 type utf16Reader struct {
 	in      *bufio.Reader
 	order   binary.ByteOrder
@@ -94,7 +93,6 @@ func (u *utf16Reader) Read(out []byte) (n int, err error) {
 	return n, nil
 }
 
-// character reads one character: a single code unit, or a surrogate pair.
 func (u *utf16Reader) character() (rune, error) {
 	first, err := u.unit()
 	if err != nil {
@@ -116,7 +114,6 @@ func (u *utf16Reader) character() (rune, error) {
 	return r, nil
 }
 
-// unit reads one code unit of 16 bits.
 func (u *utf16Reader) unit() (rune, error) {
 	b, err := u.in.Peek(2)
 	if len(b) == 1 && errors.Is(err, io.EOF) {

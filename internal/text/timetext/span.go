@@ -56,7 +56,6 @@ func ParseSpan(text string) (time.Duration, error) {
 	return parseGoSpan(text)
 }
 
-// parseISOSpan adds up the days, hours, minutes and seconds that isoSpan has found in text.
 func parseISOSpan(text string, numbers []string) (total time.Duration, _ error) {
 	for i, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second} {
 		if numbers[i] == "" {
@@ -71,7 +70,6 @@ func parseISOSpan(text string, numbers []string) (total time.Duration, _ error) 
 	return total, nil
 }
 
-// parseGoSpan takes off the leading days, if any, and lets package time parse the rest.
 func parseGoSpan(text string) (time.Duration, error) {
 	wrong := fmt.Errorf("%q is no time span; write 90m, 12h, 7d or PT1H30M", text)
 	tooLong := fmt.Errorf("%q %w", text, errLongSpan)
