@@ -6,9 +6,10 @@
 // laptop and a large cluster run the same code. If no ZooKeeper is configured, the broker runs one
 // in its own process, and uses it through the same client.
 //
-// Znodes, requests between brokers and log files are those of Kafka 3.9. A broker can therefore
-// take over the log directories of a Kafka broker and hand them back, and Kafka's and ZooKeeper's
-// tools work.
+// Znodes, requests between brokers and log files are those of Kafka 3.9. A broker can therefore take over the log directories
+// of a Kafka broker and hand them back, and Kafka's and ZooKeeper's tools work. ¶ The type parts holds the components. Its
+// methods in the files start_*.go are the steps of the start, and parts.go has their order. ¶ Packages mirror, share, relay,
+// tiering and cluster/failover define the words of their subjects, and package backup/review those of a restore.
 package broker
 
 import (
@@ -34,8 +35,8 @@ func init() {
 
 // Broker is a broker. One goroutine calls Start and Stop, once each.
 type Broker struct {
-	lifecycle lifecycle.Runner // starts and stops the components in their order
-	parts     *parts           // the components
+	lifecycle lifecycle.Runner
+	parts     *parts
 }
 
 // New checks the settings and the environment. It starts and opens nothing.

@@ -8,8 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 )
 
-// This file lets a command, which runs in another process, reach the running broker on the same host. The broker's settings
-// tell the command where to find the broker.
+// This file lets a command, which runs in another process, reach the running broker on the same host.
 
 // Renewal says what a listener did when the broker read its key store and its trust store again.
 type Renewal struct {

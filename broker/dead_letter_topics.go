@@ -16,8 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
-// deadLetterTopics checks and creates the dead letter topics of queues (share groups). Such a topic gets a copy, called a dead
-// letter, of each record that the queue gives up.
+// deadLetterTopics checks and creates the dead letter topics of queues.
 type deadLetterTopics struct {
 	groups *dynconfig.GroupConfigs
 	view   *cluster.View
@@ -27,7 +26,7 @@ type deadLetterTopics struct {
 // prepare returns nil if topic exists and accepts dead letters. It creates a missing topic if the broker's settings allow that.
 // source is the topic that the dead letters come from.
 func (d deadLetterTopics) prepare(ctx context.Context, topic, source string) error {
-	err := d.groups.CheckDeadLetterTarget(ctx, topic) // nil if the topic accepts dead letters
+	err := d.groups.CheckDeadLetterTarget(ctx, topic)
 	if err == nil {
 		return nil
 	}
@@ -54,7 +53,7 @@ func (d deadLetterTopics) prepare(ctx context.Context, topic, source string) err
 // (copytopic.Names) of its source, so that it is as durable. If fewer brokers are alive than the source has replicas, the request
 // fails and the dead letters wait.
 func (d deadLetterTopics) requestFor(ctx context.Context, topic, source string) (topics.CreateRequest, error) {
-	request := topics.CreateRequest{Name: topic, Partitions: -1, ByBroker: true} // -1: the default number
+	request := topics.CreateRequest{Name: topic, Partitions: -1, ByBroker: true}
 	t, known := d.view.Snapshot().Topic(source)
 	if !known || len(t.Partitions) == 0 {
 		return request, fmt.Errorf("topic %s: %w", source, kerr.UnknownTopicOrPartition)

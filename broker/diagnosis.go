@@ -13,12 +13,11 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/web"
 )
 
-// diagnosis returns what only this broker knows about itself.
 func (p *parts) diagnosis() diagnose.Local {
 	l := diagnose.Local{
 		Broker:    p.id,
-		OpenFiles: -1,                  // unknown, unless it is set below
-		Restore:   p.review.Problems(), // what a restore from a backup has left for the operator to decide
+		OpenFiles: -1, // unknown, unless it is set below
+		Restore:   p.review.Problems(),
 		ZooKeeper: diagnose.ZooKeeper{Broker: p.id, Servers: p.zkConnection.String(), Latency: p.zk.Session().Latency()},
 	}
 	if since, disconnected := p.zk.Session().DisconnectedSince(); disconnected {
@@ -37,11 +36,11 @@ func (p *parts) diagnosis() diagnose.Local {
 	}
 	l.Damage = append(p.store.Damage.Current(), p.store.Damage.Ended()...)
 	l.Scrubbed = p.store.Scrubber.Directories()
-	l.SetAside = reporter.SetAsideOf(p.store.Directories.AsideFiles()) // files that keep the records that truncations have removed
-	l.Budgets = p.budgets.Recent()                                     // the limits, such as those on memory, that were recently reached
-	l.Failover = reporter.FailoverOf(p.failover.Status())              // broken links to other brokers
-	l.Logins = p.logins.Failures()                                     // the other brokers at which this one cannot authenticate
-	l.Store = reporter.StoreOf(p.settings.Broker().Remote)             // the remote store of tiered storage
+	l.SetAside = reporter.SetAsideOf(p.store.Directories.AsideFiles())
+	l.Budgets = p.budgets.Recent()
+	l.Failover = reporter.FailoverOf(p.failover.Status())
+	l.Logins = p.logins.Failures()
+	l.Store = reporter.StoreOf(p.settings.Broker().Remote)
 	for _, log := range p.replicas.Roles.RefusedLogs() {
 		l.RefusedLogs = append(l.RefusedLogs, diagnose.RefusedLog(log))
 	}

@@ -6,7 +6,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/brokerhook"
 )
 
-// init sets the functions that package brokertest calls.
 func init() {
 	brokerhook.SetAllBrokers = func(b any, ids []int32) { b.(*Broker).parts.allBrokers = ids }
 	brokerhook.Abandon = func(b any) (session int64, password []byte) { return b.(*Broker).parts.abandon() }

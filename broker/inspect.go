@@ -2,7 +2,6 @@ package broker
 
 import "github.com/gracchus-mq/gracchus/broker/internal/inspect"
 
-// init lets the simulator reach the components of a broker.
 func init() {
 	inspect.PartsOf = func(b any) inspect.Parts { return b.(*Broker).parts.inspect() }
 	inspect.AfterPhase = func(b any, phase string, do func()) error { return b.(*Broker).lifecycle.AfterPhase(phase, do) }

@@ -57,9 +57,9 @@ type parts struct {
 	settings *config.Settings
 	cfg      *config.Broker // the configuration at start; from startConfigs on, it includes the dynamic one in ZooKeeper
 	env      Env
-	sizes    sizing.Host      // derives limits from the host's memory and processors
+	sizes    sizing.Host
 	levels   *loglevel.Levels // the loggers of all parts
-	logger   *slog.Logger     // for the parts that have no logger of their own
+	logger   *slog.Logger
 
 	allBrokers []int32 // the ids of the running and the stopped brokers; nil outside of package brokertest
 
@@ -111,14 +111,14 @@ type parts struct {
 
 	// Partitions and coordination.
 	store               *storage.Store
-	view                *cluster.View   // the cluster's metadata, as the controller has sent it
+	view                *cluster.View
 	tiering             *tiered.Storage // nil if tiered storage is off
 	replicas            *replica.Replicas
 	producers           pacing.Producers // tracks whether producers are active; background work yields to them
 	producerIDs         *producerid.Allocator
 	coordinators        *coordinators.Set
-	relay               *relay.Relay   // passes the records of relay topics on to other topics
-	shares              *share.Manager // delivers records to share groups ("queues")
+	relay               *relay.Relay
+	shares              *share.Manager
 	lags                *lag.Reporter
 	queues              *lag.QueueReporter
 	groupLosses         *lag.GroupLosses // finds the records that were deleted before a consumer group had read them
@@ -126,13 +126,12 @@ type parts struct {
 	controller          *controller.Controller
 	controllerShortages budget.Shortages // counts the elections in which the broker lacked the memory to be the controller
 	fromController      api.Received     // what this broker has received from the controller
-	failover            *failover.Agent  // probes the other brokers, to notice a failure sooner than ZooKeeper does
+	failover            *failover.Agent
 	topics              *topics.Manager
-	mirrors             *mirror.Manager // copies topics from other clusters
+	mirrors             *mirror.Manager
 }
 
 // newParts builds the few components that must exist from the beginning, because other goroutines may use them during the start.
-// All other components are built by the phases of the start, see phases.
 func newParts(settings *config.Settings, env Env) *parts {
 	levels := newLevels(env.Logger.Handler())
 	env.Logger = levels.Logger(serverLogger)

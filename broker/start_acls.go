@@ -15,7 +15,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// authorizer has what the broker needs to enforce ACLs.
 type authorizer struct {
 	acls    *acls.Store
 	session *session.Client // only if the ACLs are in a ZooKeeper of their own
@@ -47,7 +46,7 @@ func (p *parts) startAuthorizer(ctx context.Context) error {
 	a := &authorizer{}
 	var err error
 	zk := p.zk
-	if cfg.ZooKeeper != nil { // the ACLs are in a ZooKeeper of their own
+	if cfg.ZooKeeper != nil {
 		settings, err := zookeeper.SessionConfig(hostenv.Env(p.env), *cfg.ZooKeeper, nil) // nil: it is not the embedded ZooKeeper
 		if err == nil {
 			a.session, err = session.New(settings)
@@ -75,14 +74,12 @@ func (p *parts) startAuthorizer(ctx context.Context) error {
 	return nil
 }
 
-// checkExposure starts a check that warns if ZooKeeper lets everybody change users and ACLs. It needs no context and cannot fail,
-// but all steps of the broker's start have this signature.
+// checkExposure starts a check that warns if ZooKeeper lets everybody change users and ACLs.
 func (p *parts) checkExposure(context.Context) error {
 	p.exposure = zookeeper.StartExposureCheck(hostenv.Env(p.env), p.cfg)
 	return nil
 }
 
-// Stop stops following the ACLs.
 func (a *authorizer) Stop(ctx context.Context) error {
 	err := a.acls.Stop(ctx)
 	if a.session != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/release"
 )
 
-// startConsole is a step of the broker's start. It adds the web console to the HTTP port, if the broker has one. The console
-// is a Kafka client of the cluster, and connects on the first page view.
+// startConsole adds the web console to the HTTP port, if the broker has one. The console is a Kafka client of the cluster, and
+// connects on the first page view.
 func (p *parts) startConsole(context.Context) error {
 	if p.web == nil {
 		return nil
@@ -22,7 +22,7 @@ func (p *parts) startConsole(context.Context) error {
 	cfg.Attempts = p.web.Attempts() // the port and the console share one limit of failed logins
 	cfg.IsFromOwnHost = p.web.IsFromOwnHost
 	webSettings := p.settings.Broker().Web
-	cfg.Actions = webSettings.ConsoleActions // an action is a change of the cluster through the console
+	cfg.Actions = webSettings.ConsoleActions
 	// For an action without a login, the browser must address the console by one of these names, as localhost, or by an IP address.
 	cfg.ActionHosts = append([]string{webSettings.Host}, webSettings.Hosts...)
 	var err error
@@ -36,7 +36,6 @@ func (p *parts) startConsole(context.Context) error {
 	return nil
 }
 
-// consoleConfig returns the configuration of the console.
 func (p *parts) consoleConfig() console.Config {
 	cfg := console.Config{BrokerID: p.id, Version: release.Describe(), Logger: p.logger}
 	cfg.NotServing = func() error { return p.failover.Status().NotServing() }
@@ -56,6 +55,6 @@ func (p *parts) consoleConfig() console.Config {
 		Certificates:   p.certificates,
 		Authentication: p.authentication,
 	}
-	connector.Configure(&cfg) // sets how the console logs in and connects
+	connector.Configure(&cfg)
 	return cfg
 }

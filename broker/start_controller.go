@@ -19,7 +19,7 @@ func (p *parts) buildController(context.Context) (err error) {
 		InterBroker: p.cfg.InterBroker,
 		Settings:    p.settings,
 		Logger:      p.levels.Logger(controllerLogger),
-		Restore:     p.review, // holds back elections that could lose records after a restore from a backup
+		Restore:     p.review,
 		Yields:      p.yieldsElection,
 	}, p.zk, p.peers)
 	if err != nil {
@@ -56,7 +56,7 @@ func (p *parts) yieldsElection() string {
 	return ""
 }
 
-// handOverLeaderships performs the controlled shutdown. It runs before any component stops.
+// handOverLeaderships performs the controlled shutdown, before any component stops.
 func (p *parts) handOverLeaderships(ctx context.Context) error {
 	if p.isAbandoned {
 		return nil

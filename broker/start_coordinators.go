@@ -29,7 +29,7 @@ func (p *parts) buildCoordinators(context.Context) (err error) {
 		Peers:          p.peers,
 		PartitionsOf:   p.zk.Topics.PartitionCount,
 		TopicIDs:       p.existingTopicIDs,
-		MayReturn:      p.review.MayReturn, // whether a restore from a backup may still bring back a missing topic
+		MayReturn:      p.review.MayReturn,
 		CreateTopic:    p.createInternalTopic,
 		NextProducerID: p.producerIDs.Next,
 		FlushedTopics:  flushedTopics,
@@ -39,7 +39,7 @@ func (p *parts) buildCoordinators(context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	p.budgets.Add(p.coordinators.Budgets) // so that the broker reports how full their memory limits are
+	p.budgets.Add(p.coordinators.Budgets)
 	return nil
 }
 
@@ -49,7 +49,7 @@ func (p *parts) existingTopicIDs(ctx context.Context) (map[protocol.TopicID]bool
 	if err := p.review.CheckTopicsKnown(); err != nil {
 		return nil, err
 	}
-	names, err := p.zk.Topics.List(ctx, nil) // nil sets no watch
+	names, err := p.zk.Topics.List(ctx, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -9,11 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// The methods in this file are steps of the broker's start (see parts.go). p.cfg has the configuration at the start, and p.settings
-// the current one. p.configs applies changes of the configuration.
-
-// buildFailover builds the fail-over agent. The agents of the brokers probe each other, to find failed brokers and broken links
-// before ZooKeeper does. The controller, the server and the request handlers need the agent, so it is built before them.
+// buildFailover builds the fail-over agent. The controller, the server and the request handlers need the agent, so it is built
+// before them.
 func (p *parts) buildFailover(context.Context) error {
 	p.failover = failover.New(failover.Config{
 		BrokerID:  p.id,
@@ -34,9 +31,8 @@ func (p *parts) buildFailover(context.Context) error {
 	return nil
 }
 
-// startFailover begins to probe the other brokers. Through withdraw.Broker, the agent can disconnect this broker from its clients
-// and bring it back. The agents can also evict a failed broker from the cluster. This broker takes part in evictions only after
-// openForClients has run.
+// startFailover begins the probes. Through withdraw.Broker, the agent can disconnect this broker from its clients and bring it
+// back. This broker takes part in evictions only after openForClients has run.
 func (p *parts) startFailover(context.Context) error {
 	p.failover.Start(&withdraw.Broker{
 		ID:           p.id,

@@ -7,7 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/faults"
 )
 
-// startFaults reads the faults that tests have ordered, if the settings allow any.
 func (p *parts) startFaults(ctx context.Context) error {
 	if !p.cfg.AllowsFaults {
 		return nil

@@ -34,6 +34,6 @@ func (p *parts) startHistory(context.Context) error {
 		Latency: p.server.Latency().Read,
 	})
 	p.history.Start()
-	p.reporter.History.Store(p.history) // the reporter serves it to the consoles
+	p.reporter.History.Store(p.history)
 	return nil
 }

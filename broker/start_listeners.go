@@ -5,8 +5,6 @@ import (
 	"crypto/tls"
 )
 
-// These are the steps of a broker's start that concern its listeners. parts holds the broker's components.
-
 // loadCertificates reads the key stores and trust stores of all listeners. If the HTTP port for the console and the metrics has
 // TLS, it also gives that port its certificate.
 func (p *parts) loadCertificates(context.Context) error {

@@ -12,14 +12,10 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// addMetrics is a step of the broker's start. It registers the functions that write the metrics of the broker's parts at each
-// scrape. The handlers of requests add their own.
 func (p *parts) addMetrics(context.Context) error {
-	lags := &lag.Metrics{Reporter: p.lags}          // the lag of consumer groups
-	queues := &lag.QueueMetrics{Reporter: p.queues} // the lag of share groups, which are called queues
-	// A loss is a record that is deleted before a queue is done with it.
+	lags := &lag.Metrics{Reporter: p.lags}
+	queues := &lag.QueueMetrics{Reporter: p.queues}
 	p.queueLosses = lag.WatchQueueLosses(p.queues, p.levels.Logger(shareLogger))
-	// p.budgets reports how much of each limit is in use. Each Add gives it a function that returns the usage of some limits.
 	p.budgets.Add(record.Budgets)
 	p.budgets.Add(p.configs.Quotas().Clients.Budgets)
 	p.metrics.Add(p.budgets.WriteMetrics)
@@ -38,7 +34,7 @@ func (p *parts) addMetrics(context.Context) error {
 		writeQueues := queues.Begin()
 		_, isController := p.controller.Active()
 		p.replicas.WriteMetrics(w, isController)
-		p.reporter.Waits().WriteMetrics(w) // the partitions whose election waits for replicas
+		p.reporter.Waits().WriteMetrics(w)
 		p.controller.WriteMetrics(w, p.view)
 		p.coordinators.Groups.WriteMetrics(w)
 		p.coordinators.ShareGroups.WriteMetrics(w)

@@ -9,8 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
-// newMirrors builds the manager of mirrors, which copy topics from other clusters. The manager tracks at once which partitions this
-// broker leads. startMirrors starts its work later. p has the other components of the broker.
+// The manager tracks at once which partitions this broker leads. startMirrors starts its work later.
 func newMirrors(p *parts) *mirror.Manager {
 	var store *acls.Store // nil if the broker has no ACLs
 	if p.authorizer != nil {
@@ -39,7 +38,7 @@ func newMirrors(p *parts) *mirror.Manager {
 		GroupConfigs:        p.configs.Groups(),
 		CreateInternalTopic: p.createInternalTopic,
 	})
-	p.budgets.Add(m.Budgets) // so that the broker monitors the manager's use of its limits
+	p.budgets.Add(m.Budgets)
 	p.configs.OnTopicChange(m.TopicChanged)
 	return m
 }
@@ -49,10 +48,9 @@ func (p *parts) upgradeMirrors(ctx context.Context) error {
 	return mirror.UpgradeRules(ctx, p.zk, p.store.Directories, p.levels.Logger(mirrorLogger))
 }
 
-// startMirrors starts the work for the mirrors that exist, and for later ones.
 func (p *parts) startMirrors(context.Context) error {
 	p.configs.OnBrokerChange(p.mirrors.SettingsChanged)
-	p.mirrors.SettingsChanged() // mirrors are defined in the brokers' dynamic settings; this reads the present ones
+	p.mirrors.SettingsChanged()
 	p.mirrors.Start()
 	return nil
 }

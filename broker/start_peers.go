@@ -15,7 +15,7 @@ import (
 // startPeers prepares the connections to other brokers. This broker reaches itself through an
 // in-process listener, so a request takes the same path whether it comes from here or elsewhere.
 func (p *parts) startPeers(ctx context.Context) (err error) {
-	p.view = cluster.NewView() // the metadata cache, which has the addresses of the brokers
+	p.view = cluster.NewView()
 	p.self = inproc.Listen("self")
 	// p.logins finds the brokers at which this one cannot authenticate. The peers dial through it, because a new connection is a
 	// hint to check that broker sooner. p.failover is set by a later step of the start, so Membership reads it only when called.
@@ -37,7 +37,6 @@ func (p *parts) startPeers(ctx context.Context) (err error) {
 	return p.peers.Start(ctx)
 }
 
-// brokerDialer returns the dialer for connections to other brokers.
 func (p *parts) brokerDialer() *listener.Dialer {
 	return &listener.Dialer{
 		BrokerID:       p.id,

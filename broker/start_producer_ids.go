@@ -6,7 +6,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/producerid"
 )
 
-// buildProducerIDs builds the allocator of producer ids, which asks the controller for blocks of ids.
+// buildProducerIDs builds the allocator of producer ids.
 //
 // Before a mirror copies batches from another cluster, this cluster moves on to a new range of ids, so that no new producer gets
 // the id of a copied batch. OldIDs returns the end of the earlier range, and the allocator drops its blocks in that range.

@@ -7,8 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/relay"
 )
 
-// startRelay starts the relay, which copies the records of relay topics to other topics, by routes or after a delay. It has
-// one worker for each partition of a relay topic that this broker leads. p.sizes derives its limits from the size of the host.
 func (p *parts) startRelay(ctx context.Context) (err error) {
 	p.relay, err = relay.New(relay.Config{
 		BrokerID:          p.id,
@@ -28,7 +26,7 @@ func (p *parts) startRelay(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	p.budgets.Add(p.relay.Budgets) // lets the broker monitor how much of these limits is in use
+	p.budgets.Add(p.relay.Budgets)
 	p.configs.OnTopicChange(p.relay.TopicChanged)
 	return p.relay.Start(ctx)
 }

@@ -6,11 +6,8 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/backup/review"
 )
 
-// startReview connects the review to the other parts of the broker, and starts it.
-//
-// A review follows the restore of a backup, which is older than the logs on the disks. Until the operator has decided about a
-// topic, the review protects its records. It suspends retention and unclean elections, and keeps the "stray" logs, which the
-// backup does not know. The hooks apply the operator's decisions while the broker runs.
+// startReview starts the review that follows the restore of a backup. The hooks apply the operator's decisions while the broker
+// runs.
 func (p *parts) startReview(context.Context) error {
 	p.zkConnection.OnSession(p.review.OnSession)
 	p.configs.OnTopicChange(p.review.OnTopicChange)

@@ -19,10 +19,6 @@ import (
 	"github.com/gracchus-mq/gracchus/lag"
 )
 
-// This file has steps of a broker's start. The type parts holds all components of the broker, and each step builds some of them from
-// earlier ones. p.sizes derives limits from the host's memory and cores. p.view is the cached metadata of the cluster. p.review
-// protects records after a restore from a backup. p.budgets collects the usage of all limits, for the metrics.
-
 // startServer builds the request handlers and starts the network server. It serves no clients until openForClients has run.
 func (p *parts) startServer(ctx context.Context) error {
 	routes, err := p.routes()
@@ -35,7 +31,6 @@ func (p *parts) startServer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Secure gives the listeners their certificates and SASL mechanisms.
 	listeners, err := p.listeners.Secure(ctx, listener.Credentials{Users: p.configs.Users(), Token: p.tokens.Credential})
 	if err != nil {
 		return err
@@ -61,7 +56,7 @@ func (p *parts) startServer(ctx context.Context) error {
 		Producers:           &p.producers,
 		BrokersOnly:         true, // until openForClients
 		FromBroker:          listener.FromBroker(p.id, p.zk.Brokers, p.logger),
-		Probe:               p.failover.Respond, // responds to the probes with which other brokers test that this one lives
+		Probe:               p.failover.Respond,
 		TopicExists:         p.hasTopic,
 		Quotas:              p.configs.Quotas().Clients,
 		ConnectionRates:     p.configs.Quotas().Connections,
@@ -104,7 +99,7 @@ func (p *parts) routes() ([]server.Route, error) {
 		AllBrokers:         p.allBrokers,
 		CheckNewPartitions: p.review.CheckNewPartitions,
 		FilesIgnoreCase:    p.store.Directories.IgnoreCase(),
-		LostRelay:          p.review.LostRelay,      // says which relay topics have lost their settings in a restore
+		LostRelay:          p.review.LostRelay,
 		CheckOwnStore:      p.tiering.CheckOwnStore, // called only for tiered topics, which are refused earlier if p.tiering is nil
 		Peers:              p.peers,
 		Logger:             p.levels.Logger(topicLogger),
@@ -116,7 +111,6 @@ func (p *parts) routes() ([]server.Route, error) {
 	p.lags = &lag.Reporter{Groups: p.coordinators.Groups, View: p.view, Peers: p.peers, Replicas: p.replicas}
 	p.queues = &lag.QueueReporter{Reporter: p.lags, States: p.coordinators.ShareClient, BrokerID: p.id, Status: p.shares.Status}
 	p.groupLosses = lag.NewGroupLosses(p.lags, p.levels.Logger(groupLogger))
-	// The reporter tells consoles and "gracchus doctor" about this broker, including its partitions that wait for other replicas.
 	waits := func() reporter.Waits { return reporter.WaitsOf(p.id, p.replicas.Waits(), p.view.Snapshot()) }
 	p.reporter = &reporter.Reporter{Local: p.diagnosis, Waits: waits, Groups: p.coordinators.Groups, GroupLosses: p.groupLosses.Losses}
 	metadata := api.NewMetadataCache(p.view, p.sizes.MetadataCacheBytes())
@@ -137,7 +131,7 @@ func (p *parts) routes() ([]server.Route, error) {
 		Controller:       p.controller,
 		Received:         &p.fromController,
 		Failover:         p.failover,
-		Unconfirmed:      p.failover.Unconfirmed, // says whether this broker may have lost its leaderships without knowing it
+		Unconfirmed:      p.failover.Unconfirmed,
 		RestoredTopics:   p.review.Describe,
 		RestoreProblems:  p.review.Problems,
 		Reporter:         p.reporter,
@@ -174,7 +168,6 @@ func (p *parts) routes() ([]server.Route, error) {
 	deps.Fetch = fetch.Limits(p.cfg.Fetch, p.sizes)
 	deps.FetchWorkBytes = p.sizes.FetchWorkBytes()
 	deps.RemoteSearchBytes = p.sizes.RemoteSearchBytes()
-	// identity finds out under which principal and address the other brokers see this one.
 	identity := &listener.Identity{Dialer: p.brokerDialer(), View: p.view, Logger: p.logger}
 	deps.OwnLogins = identity.Logins
 	deps.Audit = p.audit

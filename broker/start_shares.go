@@ -11,10 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/share"
 )
 
-// buildShares builds the part that delivers records to share groups.
 func (p *parts) buildShares(context.Context) (err error) {
 	groups := p.configs.Groups()
-	// The sender writes dead letters: the records that a share group has given up go to another topic.
 	sender := &replicaproduce.Sender{
 		BrokerID:        p.id,
 		View:            p.view,
@@ -30,7 +28,7 @@ func (p *parts) buildShares(context.Context) (err error) {
 	p.shares, err = share.New(share.Config{
 		BrokerID:       p.id,
 		MaxSessions:    sessions,
-		MaxClaims:      p.sizes.ShareClaims(), // see SendClaim below
+		MaxClaims:      p.sizes.ShareClaims(),
 		Decoders:       p.sizes.Decoders(),
 		LetterWriters:  p.sizes.DeadLetterWriters(),
 		MemoryBytes:    cmp.Or(groups.Limits.Share.MemoryBytes, p.sizes.ShareBytes()),
@@ -40,8 +38,7 @@ func (p *parts) buildShares(context.Context) (err error) {
 		Store:          p.coordinators.ShareClient,
 		GroupsWith:     groups.Watcher.GroupsWith,
 		DescribeGroups: share.GroupClient{View: p.view, Sender: p.peers}.Describe,
-		// To test whether a record crashes a member, a broker gives the member only that record. It first sends a "claim", which
-		// asks the other brokers to give the member no records for a while.
+		// A claim asks the other brokers to give a member no records for a while.
 		SendClaim: share.GroupClient{View: p.view, Sender: p.peers}.Claim,
 		// All brokers can store large states of share-partitions from level 1 of this feature on.
 		LargeStates: func() bool { return p.features.Finalized().Levels[feature.Queue] >= 1 },

@@ -16,10 +16,6 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// This file has steps of the broker's start (see parts.go), in the order in which they run, and their helpers. p.cfg has the
-// configuration at the start, and p.settings.Broker() the current one, for settings that can change. p.sizes derives limits
-// from the host's memory and processors. p.budgets monitors how much of each limit is in use.
-
 // openDirectories opens the log directories, but not yet their logs.
 func (p *parts) openDirectories(context.Context) (err error) {
 	files := commitlog.NewSharedFileCache(openfiles.Budget(openfiles.Limit(), p.cfg.Storage.MaxOpenFiles, p.sizes))
@@ -50,7 +46,6 @@ func (p *parts) openDirectories(context.Context) (err error) {
 	return nil
 }
 
-// startLosses opens the store of the reports about lost records, and begins to count them.
 func (p *parts) startLosses(ctx context.Context) error {
 	p.losses = losses.New(p.zk, p.logger)
 	p.lossCounter = losses.NewCounter(p.losses)
@@ -61,7 +56,7 @@ func (p *parts) startLosses(ctx context.Context) error {
 // loadLogs opens and recovers the logs. If ZooKeeper's metadata was restored from a backup, loadLogs also compares the logs with
 // that metadata, so that the broker deletes no records that the backup does not know.
 func (p *parts) loadLogs(ctx context.Context) error {
-	p.health.SetLoading(p.store) // lets the health monitor report the progress
+	p.health.SetLoading(p.store)
 	defer p.health.SetLoading(nil)
 	if err := p.configs.LoadLogs(ctx); err != nil {
 		return err
@@ -70,7 +65,7 @@ func (p *parts) loadLogs(ctx context.Context) error {
 }
 
 // startDirFailureNotices starts the notifications about failed log directories (KIP-112). The controller responds to one by
-// sending this broker all its roles again. The roles say which partitions the broker leads and follows.
+// sending this broker all its roles again.
 //
 // The broker also sends a notification, with RequestRoles, when a full disk has space again. The roles then make it create the
 // replicas that it could not create before.
@@ -94,7 +89,7 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 		BrokerID:           p.id,
 		TopicConfig:        p.configs.TopicConfig,
 		TopicExisted:       p.configs.TopicExisted,
-		LacksTiering:       p.configs.LacksTiering, // whether a topic is tiered, but this broker has tiered storage off
+		LacksTiering:       p.configs.LacksTiering,
 		Restore:            p.review,
 		InternalTopics:     coordinators.InternalTopics(),
 		RefreshTopicConfig: p.configs.Watcher().Reload,
@@ -117,7 +112,7 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 	setFetchers := func() { p.replicas.SetFetchers(p.settings.Broker().Replication.Fetchers) }
 	p.configs.OnBrokerChange(setFetchers)
 	setFetchers()
-	p.health.Safety = &health.Safety{ // checks whether this broker can stop without harm
+	p.health.Safety = &health.Safety{
 		BrokerID: p.id,
 		Replicas: p.replicas,
 		View:     p.view,
@@ -158,7 +153,7 @@ func (p *parts) newThrottles() (replica.Throttles, *quota.Replication) {
 // cannot serve a tiered topic.
 func (p *parts) applyTieringChange(topic string) {
 	if p.configs.LacksTiering(topic) {
-		p.replicas.Roles.Withdraw(topic) // stops its replicas, and keeps their logs
+		p.replicas.Roles.Withdraw(topic)
 	}
 	p.dirFailures.RequestRoles() // the controller sends the roles again, and learns which replicas are offline
 }

@@ -25,20 +25,20 @@ func (p *parts) buildTiering(context.Context) (err error) {
 		Peers:     p.peers,
 		Metrics:   p.metrics,
 		Logger:    p.levels.Logger(tieringLogger),
-		Producers: &p.producers, // tells whether producers are active, so that background work can give way to them
+		Producers: &p.producers,
 	})
 	if err != nil {
 		return err
 	}
-	p.budgets.Add(p.tiering.Budgets) // so that the broker reports how full the limits of tiered storage are
+	p.budgets.Add(p.tiering.Budgets)
 	return nil
 }
 
-// startTiering starts to copy segments to tiered storage. Start and Drain do nothing on a nil p.tiering.
+// startTiering starts to upload segments. Start and Drain do nothing on a nil p.tiering.
 func (p *parts) startTiering(context.Context) error {
 	p.tiering.Start(p.replicas, p.topics)
 	return nil
 }
 
-// drainTiering ends the copies and deletions. It runs before the server stops, because they write their metadata through it.
+// drainTiering ends the uploads and deletions. It runs before the server stops, because they write their metadata through it.
 func (p *parts) drainTiering(ctx context.Context) error { return p.tiering.Drain(ctx) }

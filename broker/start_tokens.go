@@ -12,7 +12,7 @@ func (p *parts) startTokens(ctx context.Context) error {
 		return nil
 	}
 	p.tokens = tokens.New(p.cfg.DelegationTokens, p.zk.Tokens, p.logger)
-	p.zkConnection.OnSession(p.tokens.OnSession) // called for each new ZooKeeper session
+	p.zkConnection.OnSession(p.tokens.OnSession)
 	// Only the controller deletes expired tokens.
 	isController := func() bool {
 		_, active := p.controller.Active()

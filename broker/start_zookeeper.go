@@ -16,10 +16,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file has the steps of a broker's start and stop that concern ZooKeeper. Each step builds components, and stores them
-// in parts for the later steps.
-
-// startZooKeeper starts the embedded ZooKeeper, unless another one is configured.
 func (p *parts) startZooKeeper(ctx context.Context) error {
 	p.zkConnection = zookeeper.NewConnection(zookeeper.Config{
 		Settings:      p.cfg.ZooKeeper,
@@ -51,10 +47,7 @@ func (p *parts) isAlone() bool {
 	return p.cfg.ZooKeeper.Embedded && p.cfg.ZooKeeper.EmbeddedListen == ""
 }
 
-// identify determines the broker id and the cluster id, and writes them to the log directories.
-//
-// It also opens p.review, which matters after the metadata was restored from a backup. That metadata can be older than the logs,
-// so the review protects the records of the affected topics, for example from retention.
+// identify determines the broker id and the cluster id, and writes them to the log directories. It also opens p.review.
 func (p *parts) identify(ctx context.Context) error {
 	identity, err := p.zkConnection.Identify(ctx, p.cfg)
 	if err != nil {
@@ -96,8 +89,8 @@ func (p *parts) startConfigs(ctx context.Context) (err error) {
 		Settings:        p.settings,
 		Store:           p.store,
 		ChangeListeners: p.listeners.Change,
-		Holds:           p.review.IsOnHold,  // says which topics retention and compaction must leave alone
-		LostRelay:       p.review.LostRelay, // says which relay topics have lost their settings in the restore
+		Holds:           p.review.IsOnHold,
+		LostRelay:       p.review.LostRelay,
 		Logger:          p.logger,
 		WatcherLogger:   p.levels.Logger(configLogger),
 	}, p.zk)
@@ -135,7 +128,6 @@ func (p *parts) startGenerations(context.Context) error {
 	return nil
 }
 
-// register adds this broker to the cluster.
 func (p *parts) register(ctx context.Context) error {
 	_, endpoints := p.listeners.Current()
 	return p.registration.Start(ctx, zkmeta.BrokerRegistration{

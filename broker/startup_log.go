@@ -9,7 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/release"
 )
 
-// logReport logs what is wrong or surprising in the configuration.
 func logReport(logger *slog.Logger, r config.Report) {
 	if len(r.Unknown) > 0 {
 		logger.Warn("unknown properties are ignored", "names", strings.Join(r.Unknown, " "))
@@ -39,9 +38,8 @@ func logAssumed(logger *slog.Logger, r config.Report, isAlone bool) {
 		"properties", strings.Join(r.Assumed, " "))
 }
 
-// logReady logs where the broker listens, that it is ready, and which build it is.
 func (p *parts) logReady(took time.Duration) {
-	p.listeners.LogAddresses() // separate lines about security protocols and advertised addresses
+	p.listeners.LogAddresses()
 	var listeners []string
 	open, _ := p.listeners.Current()
 	for _, l := range open {

@@ -22,7 +22,7 @@ func (h *txnHandlers) addOffsetsToTxn(
 	return err
 }
 
-// addOffsets does the work of addOffsetsToTxn. responseErr is for the client, and err closes the connection.
+// responseErr is for the client, and err closes the connection.
 func (h *txnHandlers) addOffsets(ctx context.Context, r *server.Request, req *kmsg.AddOffsetsToTxnRequest) (responseErr, err error) {
 	if !authorizeOne(r, acl.Write, acl.TransactionalID, req.TransactionalID) {
 		return kerr.TransactionalIDAuthorizationFailed, nil
@@ -38,7 +38,7 @@ func (h *txnHandlers) addOffsets(ctx context.Context, r *server.Request, req *km
 		n, err = h.groups.PartitionFor(ctx, req.Group)
 	}
 	if err != nil {
-		return err, nil // the error goes into the response, and the connection stays open
+		return err, nil
 	}
 	partition := []protocol.TopicPartition{{Topic: protocol.ConsumerOffsetsTopic, Partition: n}}
 	responseErr, err = awaitError(ctx, r, func(respond func(error)) {

@@ -69,14 +69,14 @@ func (h *txnHandlers) addPartitionsToTxn(
 func (h *txnHandlers) addToTransactions(
 	ctx context.Context, r *server.Request, list []kmsg.AddPartitionsToTxnRequestTransaction,
 ) ([]kmsg.AddPartitionsToTxnResponseTransaction, error) {
-	outcomes := make([][]txn.Verified, len(list)) // for each transaction, its partitions with their errors
-	var adding []int                              // the indexes of the transactions whose partitions are added
+	outcomes := make([][]txn.Verified, len(list))
+	var adding []int
 	for i := range list {
 		t := &list[i]
 		var valid bool
 		outcomes[i], valid = h.checkPartitions(r, t)
 		switch {
-		case !valid: // checkPartitions has set the errors
+		case !valid:
 		case t.VerifyOnly:
 			setErrors(outcomes[i], nil) // clear the errors; Verify then sets one for each partition that is not in the transaction
 			if err := h.txns.Verify(t.TransactionalID, t.ProducerID, t.ProducerEpoch, outcomes[i]); err != nil {
@@ -104,11 +104,10 @@ func (h *txnHandlers) addAndWait(
 	ctx context.Context, r *server.Request, list []kmsg.AddPartitionsToTxnRequestTransaction, adding []int, outcomes [][]txn.Verified,
 ) error {
 	type added struct {
-		transaction int // the index in list
+		transaction int
 		err         error
 	}
 	results := make(chan added, len(list))
-	// awaitError runs the function, and waits until respond is called or the broker begins to stop.
 	_, err := awaitError(ctx, r, func(respond func(error)) {
 		var done atomic.Int32 // the last result ends the wait
 		for _, i := range adding {
@@ -186,7 +185,7 @@ func (h *txnHandlers) addResults(
 	version int16, t *kmsg.AddPartitionsToTxnRequestTransaction, outcomes []txn.Verified,
 ) kmsg.AddPartitionsToTxnResponseTransaction {
 	out := kmsg.AddPartitionsToTxnResponseTransaction{TransactionalID: t.TransactionalID}
-	next := 0 // the index in outcomes
+	next := 0
 	for i := range t.Topics {
 		topic := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: t.Topics[i].Topic}
 		for _, n := range t.Topics[i].Partitions {

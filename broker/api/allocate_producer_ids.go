@@ -9,8 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// allocateProducerIDs gives brokers blocks of producer ids (KIP-730). Only the controller
-// serves this request.
+// Only the controller serves AllocateProducerIDs (KIP-730).
 func (h *controllerHandlers) allocateProducerIDs(
 	ctx context.Context, r *server.Request, req *kmsg.AllocateProducerIDsRequest, resp *kmsg.AllocateProducerIDsResponse,
 ) error {

@@ -36,12 +36,11 @@ func (h *configHandlers) alterClientQuotas(
 	}
 	succeeded := func(e kmsg.AlterClientQuotasResponseEntry) bool { return e.ErrorCode == 0 }
 	if !req.ValidateOnly && slices.ContainsFunc(resp.Entries, succeeded) {
-		h.catchUp(ctx) // waits until this broker has read the changes back from ZooKeeper
+		h.catchUp(ctx)
 	}
 	return nil
 }
 
-// alterQuotas stores the changes for one entity in ZooKeeper.
 func (h *configHandlers) alterQuotas(ctx context.Context, q *kmsg.AlterClientQuotasRequestEntry, validateOnly bool) error {
 	parts, err := quotaEntityParts(q)
 	if err != nil {

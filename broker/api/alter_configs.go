@@ -14,8 +14,8 @@ func (h *configHandlers) alterConfigs(
 	ctx context.Context, r *server.Request, req *kmsg.AlterConfigsRequest, resp *kmsg.AlterConfigsResponse,
 ) error {
 	changes := replacements(req)
-	// Some settings make the broker copy records between topics: the dead letter topic of a group, and the routes of a relay
-	// topic. deadLetterRights and relayRights check that the sender would be allowed to make these copies itself.
+	// Some settings make the broker write records to another topic: the dead letter topic of a group, and the routes of a relay
+	// topic. deadLetterRights and relayRights check that the sender would be allowed to do that itself.
 	apply := func(c *resourceChange) error {
 		switch c.kind {
 		case kmsg.ConfigResourceTypeBroker:
@@ -26,7 +26,7 @@ func (h *configHandlers) alterConfigs(
 		}
 		return h.topics.AlterConfigs(ctx, c.name, c.ops, relayRights(r), req.ValidateOnly)
 	}
-	errs := h.applyChanges(ctx, r, changes, req.ValidateOnly, apply) // calls apply for each change that is valid and authorized
+	errs := h.applyChanges(ctx, r, changes, req.ValidateOnly, apply)
 	for i, c := range changes {
 		out := kmsg.AlterConfigsResponseResource{ResourceType: c.kind, ResourceName: c.name}
 		out.ErrorCode, out.ErrorMessage = h.codes.withMessage(errs[i])
@@ -35,7 +35,6 @@ func (h *configHandlers) alterConfigs(
 	return nil
 }
 
-// replacements returns the changes of a request.
 func replacements(req *kmsg.AlterConfigsRequest) []resourceChange {
 	changes := make([]resourceChange, len(req.Resources))
 	for i, q := range req.Resources {

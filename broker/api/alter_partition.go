@@ -29,11 +29,11 @@ func (h *controllerHandlers) alterPartitionElements(body int) int {
 	return n
 }
 
-// alterPartition changes in-sync replicas. Leaders ask the controller for it (KIP-497).
+// alterPartition changes in-sync replicas.
 func (h *controllerHandlers) alterPartition(
 	ctx context.Context, r *server.Request, req *kmsg.AlterPartitionRequest, resp *kmsg.AlterPartitionResponse,
 ) error {
-	err := clusterError(r, acl.ClusterAction) // checks that the sender has the right of a broker
+	err := clusterError(r, acl.ClusterAction)
 	var results []controller.ISRResult
 	if err == nil {
 		results, err = h.controller.AlterPartition(ctx, req.BrokerID, req.BrokerEpoch, isrChanges(req))

@@ -11,13 +11,12 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// alterPartitionReassignments moves partitions to other brokers, or cancels moves. Only the
-// controller serves this request.
+// Only the controller serves AlterPartitionReassignments.
 func (h *controllerHandlers) alterPartitionReassignments(
 	ctx context.Context, r *server.Request, req *kmsg.AlterPartitionAssignmentsRequest, resp *kmsg.AlterPartitionAssignmentsResponse,
 ) error {
 	resp.ErrorMessage = stringPtr("")                  // Kafka sends an empty string here if there is no error
-	if err := clusterError(r, acl.Alter); err != nil { // the client lacks ALTER on the cluster; each partition repeats the error
+	if err := clusterError(r, acl.Alter); err != nil { // each partition repeats the error
 		resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(err)
 		for _, t := range req.Topics {
 			out := kmsg.AlterPartitionAssignmentsResponseTopic{Topic: t.Topic}
@@ -39,7 +38,7 @@ func (h *controllerHandlers) alterPartitionReassignments(
 		resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(err)
 		return nil
 	}
-	topics := map[string]int{} // the index of each topic in resp.Topics; TopicEntry finds or appends the topic's entry
+	topics := map[string]int{}
 	for i, request := range requests {
 		t := protocol.TopicEntry(&resp.Topics, topics, request.Topic, func() kmsg.AlterPartitionAssignmentsResponseTopic {
 			return kmsg.AlterPartitionAssignmentsResponseTopic{Topic: request.Topic}
@@ -55,7 +54,7 @@ func (h *controllerHandlers) alterPartitionReassignments(
 // partition occurs twice, the last request counts, as in Kafka.
 func reassignments(topics []kmsg.AlterPartitionAssignmentsRequestTopic, keepFactor bool) []controller.Reassignment {
 	var requests []controller.Reassignment
-	at := map[protocol.TopicPartition]int{} // the index of each partition in requests
+	at := map[protocol.TopicPartition]int{}
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			r := controller.Reassignment{

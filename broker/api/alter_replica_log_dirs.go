@@ -15,7 +15,7 @@ import (
 func (h *replicaHandlers) alterReplicaLogDirs(
 	_ context.Context, r *server.Request, req *kmsg.AlterReplicaLogDirsRequest, resp *kmsg.AlterReplicaLogDirsResponse,
 ) error {
-	refusal := clusterError(r, acl.Alter) // nil if the sender may alter the cluster; otherwise each partition gets this error
+	refusal := clusterError(r, acl.Alter)
 	// A request may name a partition under several directories. As in Kafka, the last one counts.
 	targets := map[protocol.TopicPartition]string{}
 	var order []protocol.TopicPartition // each partition once, in the order of the request
@@ -30,13 +30,12 @@ func (h *replicaHandlers) alterReplicaLogDirs(
 			}
 		}
 	}
-	places := map[string]int{} // the index of each topic in resp.Topics
+	places := map[string]int{}
 	for _, tp := range order {
 		err := refusal
 		if err == nil {
 			err = h.replicas.MoveToDir(tp, targets[tp])
 		}
-		// Find the topic's entry in the response, or append one.
 		t := protocol.TopicEntry(&resp.Topics, places, tp.Topic, func() kmsg.AlterReplicaLogDirsResponseTopic {
 			return kmsg.AlterReplicaLogDirsResponseTopic{Topic: tp.Topic}
 		})

@@ -63,7 +63,7 @@ func (h *shareGroupHandlers) alterShareGroupOffsets(
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	ctx, cancel := untilDraining(ctx, r) // the wait also ends when the broker begins to stop
+	ctx, cancel := untilDraining(ctx, r)
 	defer cancel()
 	if err := h.groups.AlterOffsets(ctx, req.GroupID, offsets); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(err)

@@ -14,22 +14,21 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// maxApiVersions is the highest supported version of ApiVersions.
 const maxApiVersions = 4
 
 // softwareName matches the client names and versions that KIP-511 allows.
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
-// apiVersions handles ApiVersions. The response has the versions of each API that the server has a route (a handler) for. It
-// also has the features (KIP-584): the levels that this broker supports, and the finalized levels, which the cluster uses.
+// apiVersions responds with the versions of each API that has a route. The response also has the features (KIP-584): the levels
+// that this broker supports, and the finalized ones.
 type apiVersions struct {
-	keys     []kmsg.ApiVersionsResponseApiKey // ascending
+	keys     []kmsg.ApiVersionsResponseApiKey
 	features func() feature.Finalized
 	// finalized caches the finalized features of the last response. Later responses share the list until the levels change.
 	finalized atomic.Pointer[[]kmsg.ApiVersionsResponseFinalizedFeature]
 }
 
-// announce stores the routes. It is called once, before the first request.
+// announce is called once, before the first request.
 func (h *apiVersions) announce(routes []server.Route) {
 	for _, r := range routes {
 		h.keys = append(h.keys, kmsg.ApiVersionsResponseApiKey{ApiKey: int16(r.Key), MinVersion: r.Min, MaxVersion: r.Max})
@@ -74,7 +73,6 @@ var (
 	supportedBefore4 = supportedFrom(1)
 )
 
-// supportedFrom lists the features whose minimum level is at least level.
 func supportedFrom(level int16) (list []kmsg.ApiVersionsResponseSupportedFeature) {
 	for _, f := range feature.Supported() {
 		if f.Min >= level {
@@ -84,7 +82,6 @@ func supportedFrom(level int16) (list []kmsg.ApiVersionsResponseSupportedFeature
 	return list
 }
 
-// addFeatures adds the features of this broker, and the levels of the features that are finalized in the cluster.
 func (h *apiVersions) addFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 	resp.SupportedFeatures = supportedFeatures
 	if version < 4 {

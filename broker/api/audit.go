@@ -45,7 +45,7 @@ func audited[Q kmsg.Request, S kmsg.Response](
 	}
 }
 
-// isUsualWork reports whether a request is a member's commit or a coordinator's markers. These are frequent, so they skip the describer.
+// The commits of members and the markers of coordinators are frequent, so they skip the describer.
 func isUsualWork(r *server.Request, req kmsg.Request) bool {
 	switch req := req.(type) {
 	case *kmsg.OffsetCommitRequest:
@@ -84,7 +84,6 @@ func browserOf(r *server.Request) string {
 	return address
 }
 
-// newChange returns a change whose result follows from an error code and its message.
 func newChange(resource string, code int16, message *string, values ...audit.Value) audit.Change {
 	c := audit.Change{Resource: resource, Values: values, Result: audit.Done}
 	if code == 0 {

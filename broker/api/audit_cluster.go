@@ -31,7 +31,7 @@ func (a auditor) electLeaders(
 	if req.ElectionType == uncleanElection {
 		election = newValue("election", "unclean")
 	}
-	if resp.ErrorCode != 0 && len(resp.Topics) == 0 { // a request for all partitions was refused
+	if resp.ErrorCode != 0 && len(resp.Topics) == 0 {
 		a.record(r, newChange("Partition:*", resp.ErrorCode, nil, election))
 	}
 	for _, t := range resp.Topics {

@@ -29,7 +29,6 @@ type configUpdates struct {
 	byEntity map[zkmeta.ConfigEntity][]zkmeta.ConfigUpdate
 }
 
-// observeUpdates returns a context for the handler, and what collects its writes.
 func observeUpdates(ctx context.Context) (context.Context, *configUpdates) {
 	all := &configUpdates{byEntity: map[zkmeta.ConfigEntity][]zkmeta.ConfigUpdate{}}
 	return zkmeta.ObserveConfigUpdates(ctx, func(u zkmeta.ConfigUpdate) {

@@ -20,7 +20,6 @@ import (
 
 // This file describes for the audit log what administrators do to groups. An offset is a value with the name of its partition.
 
-// offsetMap has offsets by partition.
 type offsetMap map[protocol.TopicPartition]int64
 
 // value returns a value whose old offset is the one in m. A nil map means that the old offsets are unknown.
@@ -34,12 +33,11 @@ func (m offsetMap) value(tp protocol.TopicPartition, newOffset string) audit.Val
 	return v
 }
 
-// sorted returns the partitions in order.
 func (m offsetMap) sorted() []protocol.TopicPartition {
 	return slices.SortedFunc(maps.Keys(m), protocol.TopicPartition.Compare)
 }
 
-// offsetMapOf converts what the group coordinator returns. The result is nil after an error.
+// offsetMapOf returns nil after an error.
 func offsetMapOf(list []group.CommittedOffset, err error) offsetMap {
 	if err != nil {
 		return nil

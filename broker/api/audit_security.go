@@ -146,7 +146,6 @@ func (a auditor) expireDelegationToken(
 	return nil
 }
 
-// tokenWith returns the token that has a secret, or nil.
 func (a auditor) tokenWith(secret []byte) *zkmeta.DelegationToken {
 	found, _ := a.Tokens.Tokens(func(t tokens.Token) bool { return hmac.Equal(t.HMAC, secret) }) // an error means that there are none
 	if len(found) == 0 {

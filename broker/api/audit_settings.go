@@ -22,7 +22,6 @@ type settingsInEffect struct {
 	levels map[string]string // of the loggers
 }
 
-// settingsInEffect reads the settings for the kinds of resources that a request changes.
 func (a auditor) settingsInEffect(changes []resourceChange) *settingsInEffect {
 	has := func(kind kmsg.ConfigResourceType) bool {
 		return slices.ContainsFunc(changes, func(c resourceChange) bool { return c.kind == kind })

@@ -40,7 +40,6 @@ func (a auditor) createTopics(
 	return nil
 }
 
-// creation describes a new topic.
 func (a auditor) creation(t topics.CreateRequest, code int16, message *string) audit.Change {
 	const brokerDefault = -1
 	defaults := a.Settings.Broker().Topics
@@ -134,7 +133,7 @@ func (a auditor) deleteTopics(
 	for i, out := range resp.Topics {
 		c := newChange(resourceName(acl.Topic, names[i]), out.ErrorCode, out.ErrorMessage)
 		if c.Result != audit.Refused {
-			if isRecorded[names[i]] { // the request repeats the topic
+			if isRecorded[names[i]] {
 				continue
 			}
 			isRecorded[names[i]] = true

@@ -10,13 +10,13 @@ import (
 // authorizeOne reports whether the sender may do op with one resource. The decision goes to the audit log, whereas that of
 // Request.Allows does not.
 func authorizeOne(r *server.Request, op acl.Operation, t acl.ResourceType, name string) bool {
-	return r.Authorize(op, t, name).Allows(0) // the verdict has a decision for each name, and 0 is the index of the only one
+	return r.Authorize(op, t, name).Allows(0)
 }
 
 // authorizeAll checks an operation on the resources of all elements of a list. The verdict has one decision for each
 // element, or is nil, which allows all of them. name returns the name of an element's resource.
 func authorizeAll[T any](r *server.Request, op acl.Operation, t acl.ResourceType, list []T, name func(*T) string) server.Verdict {
-	if !r.Restricted() { // no ACLs apply to the sender, so the names need not be collected
+	if !r.Restricted() {
 		return nil
 	}
 	return r.Authorize(op, t, namesOf(list, name)...)
@@ -39,7 +39,6 @@ func namesOf[T any](list []T, name func(*T) string) []string {
 	return names
 }
 
-// allowedOf returns the elements of a list that a verdict allows.
 func allowedOf[T any](list []T, v server.Verdict) []T {
 	if v == nil {
 		return list
@@ -53,7 +52,6 @@ func allowedOf[T any](list []T, v server.Verdict) []T {
 	return left
 }
 
-// clusterError returns an error if the sender may not do op with the cluster.
 func clusterError(r *server.Request, op acl.Operation) error {
 	if r.AuthorizeCluster(op) {
 		return nil
@@ -61,7 +59,7 @@ func clusterError(r *server.Request, op acl.Operation) error {
 	return kerr.ClusterAuthorizationFailed
 }
 
-// kafkaTexts has Kafka's messages for the error codes for which package kerr has a different text. errorText reads it.
+// kafkaTexts has Kafka's messages for the error codes for which package kerr has a different text.
 var kafkaTexts = map[int16]string{
 	kerr.TopicAuthorizationFailed.Code:           "Topic authorization failed.",
 	kerr.GroupAuthorizationFailed.Code:           "Group authorization failed.",

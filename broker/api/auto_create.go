@@ -52,7 +52,7 @@ func (a *autoCreator) create(ctx context.Context, name string, wanted *newTopics
 	case errors.Is(err, topics.ErrBeingCreated): // another request is creating it, so wait as for an own creation
 	case errors.Is(err, kerr.TopicAlreadyExists) && isRecent: // wait only as long as the request that has created it
 		deadline = recentDeadline.(time.Time)
-	default: // the topic will not appear soon, so do not wait for it
+	default:
 		return err
 	}
 	wanted.names = append(wanted.names, name)
@@ -68,7 +68,7 @@ func (a *autoCreator) await(
 	ctx context.Context, r *server.Request, wanted newTopics, afterLeaders func(context.Context),
 ) *cluster.Snapshot {
 	if len(wanted.names) > 0 {
-		r.Yield(func() { // while it waits, the request does not count for the limit on concurrent requests
+		r.Yield(func() {
 			ctx, cancel := context.WithDeadline(ctx, wanted.deadline)
 			defer cancel()
 			haveLeaders := a.awaitLeaders(ctx, r.Draining(), wanted.names)
@@ -90,7 +90,7 @@ func (a *autoCreator) awaitLeaders(ctx context.Context, stopping <-chan struct{}
 			return true
 		}
 		select {
-		case <-s.Replaced(): // there is a newer snapshot
+		case <-s.Replaced():
 		case <-stopping:
 			return false
 		case <-ctx.Done():

@@ -25,7 +25,7 @@ func await[T any](ctx context.Context, r *server.Request, resultIfStopping T, ca
 	// The result is not there yet, and may take long. Free the request's memory meanwhile: its body, and what it has reserved.
 	r.ReleaseBody()
 	r.ReleaseReserved()
-	r.Pause() // the wait does not count for the client's request quota
+	r.Pause()
 	defer r.Resume()
 	select {
 	case t := <-result:

@@ -22,7 +22,7 @@ func (h *describeConfigs) loggers(name string) (entries []config.Entry, err erro
 	if strings.TrimSpace(name) == "" {
 		return nil, invalidRequest("Broker id must not be empty")
 	}
-	id, err := brokerResource(name, "Broker") // parses the id; "Broker" is the first word of its error
+	id, err := brokerResource(name, "Broker")
 	if err != nil {
 		return nil, err
 	}

@@ -29,15 +29,15 @@ func (h *configHandlers) applyChanges(
 ) []error {
 	errs := checkWellFormed(changes)
 	relayTargets := newTargetRights(ctx, r, h.view, h.topics)
-	written := false // a change was written to ZooKeeper
+	written := false
 	for i := range changes {
 		c := &changes[i]
 		if errs[i] == nil {
 			errs[i] = h.checkAllowed(r, c)
 		}
 		if errs[i] == nil && c.kind == kmsg.ConfigResourceTypeTopic {
-			// A relay topic copies its records to target topics. A change that could divert those copies may also need the right to
-			// read the target; see targetRights.
+			// A change that could divert the records that a relay forwards may also need the right to read the target; see
+			// targetRights.
 			errs[i] = relayTargets.checkChange(ctx, c)
 		}
 		if errs[i] != nil {
@@ -54,7 +54,7 @@ func (h *configHandlers) applyChanges(
 		}
 	}
 	if written {
-		h.catchUp(ctx) // waits until this broker has read the changes back from ZooKeeper
+		h.catchUp(ctx)
 	}
 	return errs
 }
@@ -67,7 +67,7 @@ func (h *configHandlers) checkAllowed(r *server.Request, c *resourceChange) erro
 		}
 		return refusal
 	}
-	// A mirror copies topics from another cluster with the brokers' own secrets, so its settings need stronger rights.
+	// A mirror uses the brokers' own secrets, so its settings need stronger rights.
 	if c.changesMirror() {
 		if err := authorizeMirrorAdmin(r); err != nil {
 			return err
@@ -94,7 +94,6 @@ func checkWellFormed(changes []resourceChange) []error {
 	return errs
 }
 
-// checkOps refuses duplicate names, and null values in other operations than deletions.
 func checkOps(ops []topics.ConfigOp) error {
 	seen := make(map[string]bool, len(ops))
 	nulls := ""
@@ -130,10 +129,10 @@ func (h *configHandlers) checkResource(c *resourceChange) error {
 	case kmsg.ConfigResourceTypeGroupConfig:
 		return nil // the group need not exist
 	case kmsg.ConfigResourceTypeBroker:
-		if c.name == "" { // the defaults for all brokers
+		if c.name == "" {
 			return nil
 		}
-		id, err := brokerResource(c.name, "Node") // parses the id; "Node" begins the error message
+		id, err := brokerResource(c.name, "Node")
 		if err == nil && id != h.brokerID {
 			err = invalidRequest("Unexpected broker id, expected %d, but received %s", h.brokerID, c.name)
 		}

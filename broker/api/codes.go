@@ -83,7 +83,6 @@ func message(err error) *string {
 // the description in package kerr.
 func errorAsInKafka(err *kerr.Error) error { return apierror.New(err, "%s", errorText(err.Code)) }
 
-// stringPtr returns a pointer for the nullable strings of responses.
 func stringPtr(s string) *string { return &s }
 
 // olderFenced replaces PRODUCER_FENCED by INVALID_PRODUCER_EPOCH, for versions that do not know the first code.
@@ -108,7 +107,6 @@ func (c errorCodes) transactionCode(version int16, err error) int16 {
 const malformed = "This most likely occurs because of a request being malformed by the client library " +
 	"or the message was sent to an incompatible broker. See the broker logs for more details."
 
-// invalidRequest returns kerr.InvalidRequest with a message for the client.
 func invalidRequest(format string, args ...any) error {
 	return fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), kerr.InvalidRequest)
 }

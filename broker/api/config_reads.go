@@ -56,7 +56,6 @@ func (c *configReads) read(
 	return byName, nil
 }
 
-// end releases the request's slot, if it has one.
 func (c *configReads) end() {
 	if c.holdsSlot {
 		c.slots.Release()

@@ -11,7 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// configResource identifies a resource that has a configuration.
 type configResource struct {
 	kind kmsg.ConfigResourceType
 	name string

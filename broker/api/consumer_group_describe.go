@@ -19,8 +19,6 @@ import (
 func (h *groupHandlers) consumerGroupDescribe(
 	_ context.Context, r *server.Request, req *kmsg.ConsumerGroupDescribeRequest, resp *kmsg.ConsumerGroupDescribeResponse,
 ) error {
-	// describeEach calls the callback for each group name. err is set if the sender may not describe the group, or if repetitions of
-	// the name have made the response too large. The callback returns the approximate size of its part of the response.
 	describeEach(r, req.Groups, func(name string, err error) int {
 		out := kmsg.ConsumerGroupDescribeResponseGroup{Group: name, AuthorizedOperations: noOperations}
 		var d group.DescribedConsumerGroup
@@ -49,7 +47,7 @@ var errHiddenTopics = apierror.New(kerr.TopicAuthorizationFailed, "The group has
 
 // mayDescribeTopics reports whether the sender may describe all topics in the members' current and target assignments.
 func mayDescribeTopics(r *server.Request, d *group.DescribedConsumerGroup) bool {
-	if !r.Restricted() { // no ACLs apply to the sender
+	if !r.Restricted() {
 		return true
 	}
 	topics := map[string]bool{}
@@ -59,10 +57,9 @@ func mayDescribeTopics(r *server.Request, d *group.DescribedConsumerGroup) bool 
 		}
 	}
 	verdict := r.Authorize(acl.Describe, acl.Topic, slices.Sorted(maps.Keys(topics))...)
-	return verdict == nil // Authorize returns nil if all topics are allowed
+	return verdict == nil
 }
 
-// consumerGroupSize returns the approximate size of a description in a response.
 func consumerGroupSize(d *group.DescribedConsumerGroup) (size int) {
 	const perMember, perTopic = 100, 20
 	for i := range d.Members {

@@ -28,7 +28,6 @@ func (h *groupHandlers) consumerGroupHeartbeat(
 		return nil
 	}
 	q := consumerHeartbeatRequest(r, req)
-	// await waits until the coordinator calls respond, or the broker begins to stop.
 	resultIfStopping := group.ConsumerHeartbeatResult{Err: kerr.NotCoordinator}
 	result, err := await(ctx, r, resultIfStopping, func(respond func(group.ConsumerHeartbeatResult)) {
 		h.groups.ConsumerHeartbeat(q, respond)
@@ -54,7 +53,6 @@ func (h *groupHandlers) consumerGroupHeartbeat(
 	return nil
 }
 
-// consumerHeartbeatRequest converts the request to the coordinator's type.
 func consumerHeartbeatRequest(r *server.Request, req *kmsg.ConsumerGroupHeartbeatRequest) *group.ConsumerHeartbeatRequest {
 	q := &group.ConsumerHeartbeatRequest{
 		Group:              req.Group,

@@ -22,7 +22,7 @@ func (h *securityHandlers) createACLs(
 	// UNKNOWN closes the connection even then.
 	refusal := aclRefusal(r, h.acls)
 	var bindings []acl.Binding
-	var places []int // for each binding, its index in the response
+	var places []int
 	for i := range req.Creations {
 		c := &req.Creations[i]
 		if hasUnknownElement(c.ResourceType, c.ResourcePatternType, c.Operation, c.PermissionType) {

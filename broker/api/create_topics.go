@@ -36,12 +36,11 @@ func (h *topicHandlers) createTopics(
 		return nil
 	}
 	validateOnly := req.ValidateOnly && r.Header.Version >= 1
-	// The new partitions count towards the quota controller_mutation_rate.
 	const firstVersionWithQuotaError = 6 // the first version whose clients know THROTTLING_QUOTA_EXCEEDED
 	mutationQuota := beginMutationQuota(r, firstVersionWithQuotaError)
 	results := h.topics.Create(mutationQuota.Context(ctx), wanted, time.Duration(req.TimeoutMillis)*time.Millisecond, validateOnly)
 	r.Throttle(mutationQuota.Throttle())
-	r.Expect(createTopicsResponseBytes(len(req.Topics), results)) // sizes the response's buffer
+	r.Expect(createTopicsResponseBytes(len(req.Topics), results))
 	h.describeCreated(resp, results, places, visible)
 	return nil
 }
@@ -54,20 +53,20 @@ func (h *topicHandlers) screenNewTopics(
 ) (wanted []topics.CreateRequest, places []int, visible server.Verdict) {
 	resp.Topics = make([]kmsg.CreateTopicsResponseTopic, len(req.Topics))
 	_, isController := h.controller.Active()
-	mentions := make(map[string]int, len(req.Topics)) // how often the request names each topic
+	mentions := make(map[string]int, len(req.Topics))
 	for i := range req.Topics {
 		mentions[req.Topics[i].Topic]++
 	}
-	var creatable server.Verdict // says for each topic whether the sender may create it; a nil Verdict allows all
+	var creatable server.Verdict
 	if isController {
 		name := func(t *kmsg.CreateTopicsRequestTopic) string { return t.Topic }
 		mayCreateAnyTopic := r.AllowsCluster(acl.Create)
 		if !mayCreateAnyTopic {
 			creatable = authorizeAll(r, acl.Create, acl.Topic, req.Topics, name)
 		}
-		visible = filterAll(r, acl.DescribeConfigs, acl.Topic, req.Topics, name) // authorizeAll without the audit log
+		visible = filterAll(r, acl.DescribeConfigs, acl.Topic, req.Topics, name)
 	}
-	rightsForRelays := relayRights(r) // further ACL checks for a new relay topic, which passes its records on to other topics
+	rightsForRelays := relayRights(r)
 	for i := range req.Topics {
 		t, out := &req.Topics[i], &resp.Topics[i]
 		*out = kmsg.NewCreateTopicsResponseTopic()
@@ -103,7 +102,7 @@ func createTopicsResponseBytes(topicCount int, results []topics.CreateResult) in
 	return describedCount*describedTopicBytes + (topicCount-describedCount)*refusedTopicBytes
 }
 
-// describeCreated writes the results of the creations to resp. places and visible come from screenNewTopics.
+// describeCreated writes the results of the creations to resp.
 func (h *topicHandlers) describeCreated(
 	resp *kmsg.CreateTopicsResponse, results []topics.CreateResult, places []int, visible server.Verdict,
 ) {

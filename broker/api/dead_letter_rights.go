@@ -16,15 +16,14 @@ import (
 )
 
 // deadLetterRights checks the rights of a request's sender when it changes the dead letter settings of a share group. It
-// implements dynconfig.DeadLetterRights. The broker copies records to the dead letter topic without checking ACLs. The
-// sender therefore needs the rights that it would need to make these copies itself.
+// implements dynconfig.DeadLetterRights. The broker writes dead letters without checking ACLs. The sender therefore needs the
+// rights that it would need to write them itself.
 type deadLetterRights struct {
 	r      *server.Request
 	view   *cluster.View
 	shares *group.Shares
 }
 
-// CheckWrite returns an error unless the sender may write to the dead letter topic.
 func (d deadLetterRights) CheckWrite(topic string) error {
 	if !authorizeOne(d.r, acl.Write, acl.Topic, topic) {
 		return apierror.New(kerr.TopicAuthorizationFailed,
@@ -44,11 +43,11 @@ func (d deadLetterRights) CheckRead(ctx context.Context, id string) error {
 		return nil // no share group has consumed anything
 	}
 	if !d.r.Restricted() {
-		return nil // ACLs do not apply to the sender
+		return nil
 	}
 	const topicsPerQuery = 1000
 	for unreadable := range slices.Chunk(unreadableTopics(d.r, s), topicsPerQuery) {
-		firsts := make([]group.ShareOffset, len(unreadable)) // partition 0 of each topic
+		firsts := make([]group.ShareOffset, len(unreadable))
 		for i, t := range unreadable {
 			firsts[i] = group.ShareOffset{Topic: t.Name, TopicID: t.ID}
 		}

@@ -77,7 +77,6 @@ func (h *securityHandlers) createToken(
 	return h.tokens.Create(ctx, owner, r.Principal, renewers, req.MaxLifetimeMillis)
 }
 
-// renewDelegationToken extends the life of a token.
 func (h *securityHandlers) renewDelegationToken(
 	ctx context.Context, r *server.Request, req *kmsg.RenewDelegationTokenRequest, resp *kmsg.RenewDelegationTokenResponse,
 ) error {
@@ -92,7 +91,6 @@ func (h *securityHandlers) renewDelegationToken(
 	return nil
 }
 
-// expireDelegationToken shortens the life of a token, or deletes it.
 func (h *securityHandlers) expireDelegationToken(
 	ctx context.Context, r *server.Request, req *kmsg.ExpireDelegationTokenRequest, resp *kmsg.ExpireDelegationTokenResponse,
 ) error {

@@ -24,7 +24,6 @@ func (h *securityHandlers) deleteACLs(
 		}
 	}
 	resp.Results = make([]kmsg.DeleteACLsResponseResult, len(filters))
-	// failure is an error of the whole request. aclRefusal returns one if the sender lacks the right, or there is no authorizer.
 	failure := aclRefusal(r, h.acls)
 	if failure == nil {
 		deleted, err := h.acls.Delete(ctx, filters) // deleted has the matching ACLs of each filter

@@ -12,7 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// deleteGroups deletes groups of any type.
 func (h *groupHandlers) deleteGroups(
 	ctx context.Context, r *server.Request, req *kmsg.DeleteGroupsRequest, resp *kmsg.DeleteGroupsResponse,
 ) error {
@@ -37,9 +36,9 @@ func (h *groupHandlers) deleteGroups(
 
 // deleteShareGroup deletes a share group. It waits until the share coordinators have deleted the state of its partitions.
 func (h *groupHandlers) deleteShareGroup(ctx context.Context, r *server.Request, name string) error {
-	ctx, cancel := untilDraining(ctx, r) // the wait also ends when the broker begins to stop
+	ctx, cancel := untilDraining(ctx, r)
 	defer cancel()
-	r.Pause() // the wait does not count as time that the broker spends on the request
+	r.Pause()
 	defer r.Resume()
 	return h.shares.Delete(ctx, name)
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// deletedRecords is the outcome of a deletion in one partition.
 type deletedRecords struct {
 	partition *replica.Partition
 	target    int64 // the offset before which records are deleted
@@ -66,7 +65,7 @@ func (h *replicaHandlers) trimRefusals(ctx context.Context, r *server.Request, t
 	allowed := authorizeAll(r, acl.Delete, acl.Topic, topics, func(t *kmsg.DeleteRecordsRequestTopic) string { return t.Topic })
 	refusals := make([]error, len(topics))
 	var names []string
-	var places []int // the index of each name in topics
+	var places []int
 	for i, t := range topics {
 		if !allowed.Allows(i) {
 			refusals[i] = kerr.TopicAuthorizationFailed

@@ -32,7 +32,7 @@ func (h *shareGroupHandlers) deleteShareGroupOffsets(
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	ctx, cancel := untilDraining(ctx, r) // the deletion waits for other brokers; give up if this one begins to stop
+	ctx, cancel := untilDraining(ctx, r)
 	defer cancel()
 	failed, err := h.groups.DeleteOffsets(ctx, req.GroupID, ids)
 	resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(err)

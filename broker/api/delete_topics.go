@@ -42,9 +42,8 @@ func (h *topicHandlers) deleteTopics(
 			continue
 		}
 		name := *t.Topic
-		// A relay topic copies its records to target topics. If a target is deleted, the copies go to a topic for failed
-		// records instead. A sender without the right to read the target could delete it, and then read the copies in
-		// that other topic. checkNoLeak refuses such a deletion.
+		// If a target of a relay topic is deleted, its records go to a topic for failed records instead. A sender without the
+		// right to read the target could delete it, and then read the records in that other topic.
 		if err := relayTargets.checkNoLeak(name); err != nil {
 			t.ErrorCode, t.ErrorMessage = h.codes.withMessage(err)
 			continue
@@ -57,7 +56,6 @@ func (h *topicHandlers) deleteTopics(
 	if len(names) == 0 {
 		return nil
 	}
-	// Deleted partitions count toward the quota controller_mutation_rate.
 	const firstVersionWithQuotaError = 5
 	mutationQuota := beginMutationQuota(r, firstVersionWithQuotaError)
 	errs := h.topics.Delete(mutationQuota.Context(ctx), names, time.Duration(req.TimeoutMillis)*time.Millisecond)
@@ -78,7 +76,6 @@ func (h *topicHandlers) deleteTopics(
 	return nil
 }
 
-// deleteRefusal returns the error code if the whole request is refused, else 0.
 func (h *topicHandlers) deleteRefusal(version int16, list []kmsg.DeleteTopicsResponseTopic) int16 {
 	if _, active := h.controller.Active(); !active {
 		return kerr.NotController.Code

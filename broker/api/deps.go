@@ -43,13 +43,10 @@ import (
 )
 
 // Deps are the dependencies of the handlers. A field must not be nil unless its comment says "optional", or says what nil means.
-//
-// Several fields supply reports. A report is a status that Gracchus's own tools ask for, and that DescribeConfigs returns as
-// the value of a read-only setting.
 type Deps struct {
 	BrokerID  int32
 	ClusterID string
-	Sizes     sizing.Host // derives limits from the size of the host
+	Sizes     sizing.Host
 	// BrokerEpoch returns the epoch of the broker's current registration.
 	BrokerEpoch func() int64
 	// Registered is closed after the broker's first registration. It is needed if BrokerEpoch can return −1.
@@ -172,7 +169,7 @@ type Tiering interface {
 	Status(topic string) []tierstatus.Partition
 }
 
-// Relay reports on the partitions of relay topics, whose records the broker passes on to other topics: *relay.Relay.
+// Relay reports on the partitions of relay topics: *relay.Relay.
 type Relay interface {
 	Status(ctx context.Context, topic string) []relaystatus.Partition
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// describeACLs returns the ACLs that a filter matches.
 func (h *securityHandlers) describeACLs(
 	_ context.Context, r *server.Request, req *kmsg.DescribeACLsRequest, resp *kmsg.DescribeACLsResponse,
 ) error {
@@ -26,7 +25,7 @@ func (h *securityHandlers) describeACLs(
 		resp.ErrorMessage = stringPtr(errorText(kerr.ClusterAuthorizationFailed.Code))
 		return nil
 	}
-	if h.acls == nil { // the broker has no authorizer
+	if h.acls == nil {
 		resp.ErrorCode = kerr.SecurityDisabled.Code
 		resp.ErrorMessage = stringPtr("No Authorizer is configured on the broker")
 		return nil

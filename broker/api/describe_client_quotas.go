@@ -18,7 +18,6 @@ var quotaEntityTypes = map[string]zkmeta.EntityType{
 	"user": zkmeta.UserEntities, "client-id": zkmeta.ClientEntities, "ip": zkmeta.IPEntities,
 }
 
-// describeClientQuotas returns the quotas of the entities that match a filter.
 func (h *configHandlers) describeClientQuotas(
 	ctx context.Context, r *server.Request, req *kmsg.DescribeClientQuotasRequest, resp *kmsg.DescribeClientQuotasResponse,
 ) error {

@@ -16,7 +16,6 @@ const (
 	controllersEndpoint = 2 // only KRaft has it
 )
 
-// describeCluster returns the cluster's id, its controller, and the brokers that the client can reach.
 func (h *metadata) describeCluster(
 	_ context.Context, r *server.Request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse,
 ) error {

@@ -26,11 +26,11 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// describeConfigs handles DescribeConfigs requests. Besides the settings of a resource, a request can ask for reports
-// about the broker's state, which look like settings (see reports.go).
+// describeConfigs handles DescribeConfigs requests. Besides the settings of a resource, a request can ask for reports (see
+// reports.go).
 //
 // This file has three types, each of which embeds the one before: describeConfigs has what all requests share, describeRequest adds
-// one request, and describedResource adds one resource of that request. A describedResource thus has the fields of all three.
+// one request, and describedResource adds one resource of that request.
 type describeConfigs struct {
 	audit       auditor
 	brokerID    int32
@@ -68,14 +68,13 @@ type describeConfigs struct {
 	describeRestoredTopics func(context.Context, []string) map[string]diagnose.RestoredTopic
 }
 
-// describeRequest is one DescribeConfigs request.
 type describeRequest struct {
 	*describeConfigs
 	ctx        context.Context
 	sender     *server.Request
 	req        *kmsg.DescribeConfigsRequest
-	reads      configReads // reads the settings of topics and groups from ZooKeeper
-	entryCount int         // the number of entries in the response so far
+	reads      configReads
+	entryCount int // the number of entries in the response so far
 
 	// Each of these functions reads its data once for all resources of the request, when the first resource needs it.
 	overrides        func() (map[string]zkmeta.ConfigEntry, error) // the topics' own settings
@@ -83,7 +82,6 @@ type describeRequest struct {
 	groupSettings    func() (groupSettings, error)
 }
 
-// describedResource is one resource of a request.
 type describedResource struct {
 	*describeRequest
 	*kmsg.DescribeConfigsRequestResource

@@ -16,13 +16,10 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file finds the settings of one resource of a DescribeConfigs request. A describedResource embeds its request and the handler.
-
 // maxRepeatedConfigs is how many entries a response may have before repeated resources are
 // refused. Kafka describes a resource as often as the request names it, so one request could cause a response of gigabytes.
 const maxRepeatedConfigs = 5000
 
-// settingEntries returns the settings of a resource, if the sender may see them.
 func (res *describedResource) settingEntries() ([]config.Entry, error) {
 	if !res.needsTieringException() { // another broker that asks only about tiered storage needs no ACL for DescribeConfigs
 		if refusal := authorizeConfig(res.sender, acl.DescribeConfigs, res.ResourceType, res.ResourceName); refusal != nil {
@@ -87,7 +84,6 @@ func (res *describedResource) brokerEntries() ([]config.Entry, error) {
 	return append(res.settings.DescribeBroker(), res.effectiveEntries()...), nil
 }
 
-// checkBrokerID returns an error unless a resource is this broker.
 func (h *describeConfigs) checkBrokerID(resource string) error {
 	id, err := brokerResource(resource, "Broker")
 	if err != nil {

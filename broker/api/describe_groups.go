@@ -34,10 +34,9 @@ func describeEach(r *server.Request, groups []string, describe func(group string
 		seen[name] = true
 		size += describe(name, refusal)
 	}
-	r.Expect(smallBody + size) // sizes the response's buffer; smallBody adds a few KiB for all that size does not count
+	r.Expect(smallBody + size)
 }
 
-// describeGroups describes groups with the classic protocol.
 func (h *groupHandlers) describeGroups(
 	_ context.Context, r *server.Request, req *kmsg.DescribeGroupsRequest, resp *kmsg.DescribeGroupsResponse,
 ) error {

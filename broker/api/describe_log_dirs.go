@@ -11,7 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/storage"
 )
 
-// describeLogDirs returns this broker's log directories, with the sizes of the partitions in them.
 func (h *replicaHandlers) describeLogDirs(
 	_ context.Context, r *server.Request, req *kmsg.DescribeLogDirsRequest, resp *kmsg.DescribeLogDirsResponse,
 ) error {
@@ -49,7 +48,7 @@ func (h *replicaHandlers) describeLogDirs(
 				out.Topics = append(out.Topics, kmsg.DescribeLogDirsResponseDirTopic{Topic: p.Partition.Topic})
 			}
 			q := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: p.Partition.Partition, Size: p.Size, IsFuture: p.Future}
-			if p.Future { // the unfinished copy of a log that moves to this directory; its lag is how far it is behind the original
+			if p.Future { // its lag is how far it is behind the current log
 				q.OffsetLag = -1 // unknown
 				if end, known := ends[p.Partition]; known {
 					q.OffsetLag = max(end-p.EndOffset, 0)

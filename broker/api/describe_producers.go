@@ -14,7 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
 
-// describeProducers returns the producer state of partitions.
 func (h *txnHandlers) describeProducers(
 	_ context.Context, r *server.Request, req *kmsg.DescribeProducersRequest, resp *kmsg.DescribeProducersResponse,
 ) error {

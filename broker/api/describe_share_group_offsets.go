@@ -43,7 +43,7 @@ func (h *shareGroupHandlers) describeShareGroupOffsets(
 	ctx, cancel := untilDraining(ctx, r)
 	defer cancel()
 	seen := map[string]bool{}
-	describedPartitions := 0 // all partitions of the groups that were described so far
+	describedPartitions := 0
 	for i := range req.Groups {
 		g := &req.Groups[i]
 		out := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID}
@@ -201,7 +201,7 @@ func (h *shareGroupHandlers) highWatermarks(
 	if len(ends) > 0 && h.endOffsets != nil {
 		ctx, cancel := context.WithTimeout(ctx, endOffsetsTimeout)
 		defer cancel()
-		h.endOffsets(ctx, ends) // asks the leaders, and fills in the map
+		h.endOffsets(ctx, ends)
 	}
 	return ends
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// describeTransactions describes transactional ids that this broker coordinates.
 func (h *txnHandlers) describeTransactions(
 	_ context.Context, r *server.Request, req *kmsg.DescribeTransactionsRequest, resp *kmsg.DescribeTransactionsResponse,
 ) error {
@@ -20,7 +19,6 @@ func (h *txnHandlers) describeTransactions(
 		if allowed.Allows(i) {
 			out = h.describeTransaction(id)
 		}
-		// Leave out the topics that the client may not describe.
 		topicName := func(t *kmsg.DescribeTransactionsResponseTransactionStateTopic) string { return t.Topic }
 		visible := authorizeAll(r, acl.Describe, acl.Topic, out.Topics, topicName)
 		out.Topics = allowedOf(out.Topics, visible)

@@ -21,8 +21,7 @@ const (
 	uncleanElection   = 1
 )
 
-// electLeaders handles ElectLeaders, which only the controller serves. It responds once this broker's
-// metadata shows the new leaders.
+// electLeaders is served only by the controller. It responds once this broker's metadata shows the new leaders.
 func (h *controllerHandlers) electLeaders(
 	ctx context.Context, r *server.Request, req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersResponse,
 ) error {
@@ -47,7 +46,7 @@ func (h *controllerHandlers) electLeaders(
 		}
 	}
 	h.awaitElected(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond, tps, results)
-	topicIndexes := map[string]int{} // the index of each topic in resp.Topics; TopicEntry below maintains it
+	topicIndexes := map[string]int{}
 	for i, tp := range tps {
 		if req.Topics == nil && errors.Is(results[i].Err, kerr.ElectionNotNeeded) {
 			continue // the response to a request for all partitions lists only those that needed an election
@@ -62,7 +61,6 @@ func (h *controllerHandlers) electLeaders(
 	return nil
 }
 
-// refuseElections responds to a request that is refused as a whole.
 func refuseElections(resp *kmsg.ElectLeadersResponse, req *kmsg.ElectLeadersRequest, code int16) {
 	resp.ErrorCode = code
 	for _, t := range req.Topics {
@@ -74,7 +72,6 @@ func refuseElections(resp *kmsg.ElectLeadersResponse, req *kmsg.ElectLeadersRequ
 	}
 }
 
-// distinctPartitions returns the partitions of a request without repetitions.
 func distinctPartitions(topics []kmsg.ElectLeadersRequestTopic) []protocol.TopicPartition {
 	n := 0
 	for _, t := range topics {

@@ -20,7 +20,6 @@ func (h *txnHandlers) endTxn(ctx context.Context, r *server.Request, req *kmsg.E
 		resp.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
 		return nil
 	}
-	// h.stalled watches for producers that hang in the middle of a transaction. This producer no longer needs watching.
 	h.stalled.ending(req.TransactionalID, req.Commit)
 	if r.Header.Version >= firstEndVersionWithTxnV2 { // "TxnV2" is version 2 of the transaction protocol (KIP-890)
 		return h.endVersion2(ctx, r, req, resp)

@@ -8,8 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file has the parts that several responses share: authorized operations, the addresses of brokers, and hints at leaders.
-
 // noOperations is Kafka's value for a field of authorized operations if the client did not ask for them.
 const noOperations int32 = -2147483648
 

@@ -24,7 +24,6 @@ func (c *resourceChange) changesFaults() bool {
 	return c.kind == kmsg.ConfigResourceTypeBroker && slices.ContainsFunc(c.ops, isFault)
 }
 
-// alterFaults adds a fault, clears one, or crashes the broker.
 func (h *configHandlers) alterFaults(ctx context.Context, r *server.Request, c *resourceChange, validateOnly bool) error {
 	if h.faults == nil {
 		return apierror.New(kerr.PolicyViolation, "This broker allows no faults. Start it with %s=true.", fault.EnableSetting)

@@ -26,7 +26,7 @@ type fetchRecords struct {
 	conversions *budget.Slots // limits the concurrent conversions of records to old message formats
 	oldFetches  *budget.Slots // limits the concurrent fetches without max_bytes
 	codes       errorCodes
-	faults      *faults.List // nil unless tests may cause faults
+	faults      *faults.List
 	// clientWork and followerWork are the memory for fetches of many partitions, while their handlers run. If it is used up, a
 	// fetch takes its memory from the budget of all requests (Request.Reserve), and may wait there behind large requests.
 	clientWork, followerWork budget.Memory
@@ -37,7 +37,7 @@ func (h *fetchRecords) budgets() []budget.Usage {
 		h.conversions.Usage("conversions"),
 		h.oldFetches.Usage("old_fetches"),
 		h.clientWork.Usage("fetch_work"),
-		h.followerWork.Usage("fetch_work"), // usages with the same name are merged
+		h.followerWork.Usage("fetch_work"),
 	}
 }
 
@@ -79,7 +79,6 @@ type fetchAdmission struct {
 	usesSharedMemory     bool // the budget for fetches had no room, so the memory comes from the budget of all requests
 }
 
-// admitAndServe authorizes a request, takes the memory for its list of partitions, and then serves it.
 func (h *fetchRecords) admitAndServe(ctx context.Context, r *server.Request, parsed *fetchRequest) error {
 	var admission fetchAdmission
 	admission.isAuthorizedFollower = authorizeFollower(r, parsed.replicaID)
@@ -91,7 +90,7 @@ func (h *fetchRecords) admitAndServe(ctx context.Context, r *server.Request, par
 	if parsed.partitionCount > maxUncountedPartitions {
 		cost := int64(fetchCost * parsed.partitionCount)
 		if hasRoom := work.Take(cost); hasRoom {
-			defer work.Add(-cost) // gives the memory back
+			defer work.Add(-cost)
 		} else {
 			if err := r.Reserve(ctx, int(cost)); err != nil {
 				return err
@@ -123,13 +122,13 @@ func (h *fetchRecords) serve(ctx context.Context, r *server.Request, parsed *fet
 	if isConsumer && !admission.usesSharedMemory {
 		h.awaitRoles(ctx, r, req)
 	}
-	limitFetch(r.Quota(), req) // applies the quota consumer_byte_rate
+	limitFetch(r.Quota(), req)
 
 	// The woken fetches must continue however serve ends. If this fetch gets its response now, RunInBackground takes them all, after
 	// the response. If it must wait, this goroutine is free, so the deferred Run uses it for one of them.
 	defer wakeups.Run()
 	resp, delayed := h.sessions.Fetch(ctx, req) // delayed is nil unless the fetch must wait
-	if r.Restricted() && isConsumer {           // ACLs apply to this client
+	if r.Restricted() && isConsumer {
 		auditFetch(r, req, &resp)
 	}
 	recyclePartitions(req, buffer)

@@ -19,7 +19,7 @@ import (
 // The size of the result must be fixed before all batches are converted. If the messages turn out larger, they are cut off. If they
 // are smaller, the rest is filling: the beginning of an incomplete message, which clients ignore.
 type conversion struct {
-	magic       int8          // the format to convert to
+	magic       int8
 	fetchOffset int64         // records before this offset are left out
 	slots       *budget.Slots // a semaphore; a batch holds a slot while it is converted, because decompressing it may need much memory
 
@@ -28,12 +28,10 @@ type conversion struct {
 	nextPos, endPos  int64 // the batches between them are not converted yet
 	offsetAfterBatch int64 // the log offset after the last batch that was read
 
-	// The result.
 	size      int64  // in bytes
 	bytesRead int64  // how much of it the server has read
 	unread    []byte // converted bytes that the server has not read yet
 
-	// The metrics.
 	countRecords func(n int) // gets the number of records in each converted batch; may be nil
 	countedPos   int64       // the batches before this position have been passed to countRecords
 }
@@ -246,7 +244,6 @@ func filling(dst []byte, restBytes int64) []byte {
 	return dst
 }
 
-// Release releases the stored batches.
 func (c *conversion) Release() {
 	if c.stored.Owner != nil {
 		c.stored.Owner.Release()

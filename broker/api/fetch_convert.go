@@ -14,10 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// Clients before Fetch version 4 cannot read record batches. This file converts the stored batches to the older message
-// formats 0 and 1 for them, which Kafka calls down-conversion. The magic of a message is its format.
-//
-// A response refers to its records by a server.Range: a part of a file, which stays open until the range is released.
+// Clients before Fetch version 4 cannot read record batches. This file converts the stored batches to the older message formats
+// 0 and 1 for them, which Kafka calls down-conversion.
 
 // firstBatchFetch is the first version of Fetch whose clients can read record batches. Earlier
 // clients get messages in an older format.
@@ -75,7 +73,7 @@ func (h *fetchEncoder) errorResult(p *fetch.Result, err error) fetchResult {
 		diverging:        replica.Divergence{Epoch: -1},
 		aborted:          []commitlog.AbortedTxn{},
 		preferredReplica: -1,
-		currentLeader:    noHint, // names no other leader
+		currentLeader:    noHint,
 		nullRecords:      true,
 	}
 }
@@ -86,7 +84,7 @@ func (h *fetchEncoder) errorResult(p *fetch.Result, err error) fetchResult {
 // Old clients cannot use markers, batches that compaction has emptied, and records before the requested offset. If the range has
 // nothing else, convert reads further records, because the client would otherwise request the same offset for ever.
 func (h *fetchEncoder) convert(p *fetch.Result, stored server.Range, magic int8) (server.Range, error) {
-	var countRecords func(n int) // counts the converted records for the metrics
+	var countRecords func(n int)
 	if part, err := h.replicas.Partition(protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}); err == nil {
 		countRecords = part.CountConverted
 	}
@@ -135,7 +133,7 @@ func (h *fetchEncoder) readFrom(p *fetch.Result, offset int64, firstRangeBytes i
 		request.MinOne = true
 	}
 	r, err := part.Read(request)
-	if r.Pending != nil { // the records are only in tiered storage
+	if r.Pending != nil {
 		if r.Pending.Err != nil {
 			err = kerr.NotLeaderForPartition // old clients get this code if tiered storage fails; see fetchRecords.code
 		} else {

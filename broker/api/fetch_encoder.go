@@ -33,7 +33,7 @@ type fetchEncoder struct {
 	version   int16
 	follower  bool
 	listener  string
-	faultable *faultable // nil unless the request may meet a fault
+	faultable *faultable
 }
 
 // respondLater starts a fetch that must wait for records. It returns at once, and send responds when the wait has ended.
@@ -78,7 +78,7 @@ func (h *fetchEncoder) encode(frame *server.Response, resp *fetch.Response) {
 	if h.faultable != nil {
 		frame.Interceptor = h.faultable.applyToFetch(resp)
 	}
-	newLeaders := hints{snapshot: h.view.Snapshot(), listener: h.listener} // collects the leaders to name in the response (KIP-951)
+	newLeaders := hints{snapshot: h.view.Snapshot(), listener: h.listener}
 	pool := &fewFetchResults
 	if len(resp.Results) > fetch.FewResults {
 		pool = &manyFetchResults
@@ -139,7 +139,7 @@ func (h *fetchEncoder) result(p *fetch.Result, hints *hints) fetchResult {
 	}
 	if version >= 16 && (errors.Is(p.Err, kerr.NotLeaderForPartition) || errors.Is(p.Err, kerr.FencedLeaderEpoch)) {
 		tp := protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}
-		hosted, _ := h.replicas.Partition(tp) // nil if the partition is not here
+		hosted, _ := h.replicas.Partition(tp)
 		out.currentLeader = hints.leader(tp, hosted)
 	}
 	return out

@@ -5,9 +5,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// The "forgotten" topics and partitions of a Fetch request are those that the client removes from its fetch session
-// (KIP-227).
-
 // fetchRequest reads a Fetch request in place. decode checks the whole request first. Iterations
 // after it cannot fail.
 //
@@ -48,7 +45,6 @@ type fetchRequest struct {
 	forgottenTopicsLeft int
 }
 
-// fetchPartition is one partition of a Fetch request.
 type fetchPartition struct {
 	partition          int32
 	currentLeaderEpoch int32 // −1: none
@@ -89,7 +85,7 @@ func (f *fetchRequest) decode(version int16, body []byte) error {
 	}
 	flexible := version >= 12 // each structure ends with tagged fields
 	r := wire.NewReader(body, flexible)
-	if version < 15 { // later versions have it in a tagged field
+	if version < 15 {
 		f.replicaID = r.Int32()
 	}
 	f.maxWaitMS = r.Int32()

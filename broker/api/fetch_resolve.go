@@ -76,7 +76,6 @@ func knownRack(s *cluster.Snapshot, rack []byte) string {
 	return ""
 }
 
-// resolveTopic returns the name and id of the request's current topic, as far as they are known.
 func resolveTopic(s *cluster.Snapshot, byID bool, parsed *fetchRequest) (string, protocol.TopicID) {
 	if byID {
 		if t, ok := s.TopicByID(parsed.topicID); ok {

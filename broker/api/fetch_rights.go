@@ -15,7 +15,7 @@ import (
 // authorizeFollower reports whether the sender fetches as a follower, and is allowed to. A client that pretended to be a follower
 // would read uncommitted records and advance the high watermark.
 func authorizeFollower(r *server.Request, replicaID int32) bool {
-	if replicaID < 0 { // a consumer
+	if replicaID < 0 {
 		return false
 	}
 	if !r.ServesBrokers() || !r.AuthorizeCluster(acl.ClusterAction) {

@@ -75,7 +75,6 @@ func (h *findCoordinator) handle(
 	return nil
 }
 
-// errorText returns Kafka's default message for an error code.
 func errorText(code int16) string {
 	if text, ok := kafkaTexts[code]; ok {
 		return text
@@ -105,9 +104,7 @@ var keyRefusals = map[acl.ResourceType]*kerr.Error{
 	acl.TransactionalID: kerr.TransactionalIDAuthorizationFailed,
 }
 
-// authorize decides for which keys the sender is allowed to know the coordinator. allowed.Allows(i) is the decision for keys[i].
-// A Verdict has one decision for each key, except that nil stands for "all keys are allowed". refusal is the error for the keys that
-// are denied.
+// authorize decides for which keys the sender is allowed to know the coordinator. refusal is the error for the keys that are denied.
 func (q *coordinatorQuery) authorize(r *server.Request, keys []string) (allowed server.Verdict, refusal *kerr.Error) {
 	if !q.keyTypeKnown {
 		return nil, nil // there is nothing to protect: find answers each key of an unknown type with an error
@@ -128,12 +125,10 @@ func isShareKey(key string) bool {
 	return ok
 }
 
-// noCoordinator returns the result for a key without a coordinator.
 func noCoordinator(key string, code int16) kmsg.FindCoordinatorResponseCoordinator {
 	return kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, Port: -1, ErrorMessage: stringPtr(""), ErrorCode: code}
 }
 
-// find returns the result for one key.
 func (q *coordinatorQuery) find(ctx context.Context, key string) kmsg.FindCoordinatorResponseCoordinator {
 	c := noCoordinator(key, kerr.CoordinatorNotAvailable.Code)
 	switch {
@@ -146,7 +141,7 @@ func (q *coordinatorQuery) find(ctx context.Context, key string) kmsg.FindCoordi
 			c.Host = e.Host
 			c.Port = e.Port
 		}
-	default: // an unknown key type
+	default:
 		c.ErrorCode = kerr.InvalidRequest.Code
 		c.ErrorMessage = stringPtr(errorText(kerr.InvalidRequest.Code))
 	}
@@ -182,7 +177,7 @@ func (q *coordinatorQuery) leader(ctx context.Context, key string) (id int32, e 
 func (h *findCoordinator) create(
 	ctx context.Context, r *server.Request, topic string, awaitLoaded func(context.Context),
 ) *cluster.Snapshot {
-	var awaitedTopics newTopics // creator.create adds the topic if it will probably appear soon
+	var awaitedTopics newTopics
 	err := h.creator.create(ctx, topic, &awaitedTopics)
 	// Two errors are harmless: the topic exists already but is not known here yet, or another request is creating it.
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) && !errors.Is(err, kerr.UnknownTopicOrPartition) {

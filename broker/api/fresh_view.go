@@ -14,8 +14,8 @@ func withFreshView(agent *failover.Agent, handle server.Handler) server.Handler 
 		return handle
 	}
 	return func(ctx context.Context, r *server.Request) error {
-		if wait := agent.MetadataWait(); wait != nil { // nil if there is nothing to wait for
-			r.Yield(func() { wait(ctx) }) // a request that yields does not count towards the limit of concurrent requests
+		if wait := agent.MetadataWait(); wait != nil {
+			r.Yield(func() { wait(ctx) })
 		}
 		return handle(ctx, r)
 	}

@@ -27,7 +27,7 @@ type fromController struct {
 	view         *cluster.View
 	replicas     *replica.Replicas
 	coordinators *coordinators.Set
-	codes        errorCodes // converts errors to Kafka's error codes
+	codes        errorCodes
 	received     *Received
 
 	roleRefusals, stopRefusals refusalLog // log the partitions for which LeaderAndIsr or StopReplica fails

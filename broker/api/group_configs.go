@@ -36,7 +36,7 @@ func (d *describeRequest) readGroupSettings() (groupSettings, error) {
 		}
 	}
 	slices.Sort(groups)
-	own, err := d.reads.read(d.ctx, slices.Compact(groups), d.groups.OwnSettings) // OwnSettings reads from ZooKeeper
+	own, err := d.reads.read(d.ctx, slices.Compact(groups), d.groups.OwnSettings)
 	broker := map[string][]config.Synonym{}
 	for _, e := range d.settings.DescribeBroker() {
 		broker[e.Name] = e.Synonyms
@@ -49,7 +49,7 @@ func (d *describeRequest) groupEntries(group string) ([]config.Entry, error) {
 	if group == "" {
 		return nil, invalidRequest("Group name must not be empty")
 	}
-	all, err := d.groupSettings() // calls readGroupSettings the first time, and then returns the same result
+	all, err := d.groupSettings()
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (d *describeRequest) groupEntries(group string) ([]config.Entry, error) {
 	if own.Err != nil {
 		return nil, own.Err
 	}
-	described := d.groupLimits.Describe(own.Values) // every group setting, with its value in force
+	described := d.groupLimits.Describe(own.Values)
 	entries := make([]config.Entry, len(described))
 	for i, s := range described {
 		e := config.Entry{Name: s.Name, Value: s.Value, Type: s.Type, Doc: s.Doc}

@@ -26,7 +26,6 @@ const minElementBytes = 12
 // maxElementsIn returns how many elements a request may have whose body has this many bytes.
 func maxElementsIn(bodyBytes int) int { return max(baseElementLimit, bodyBytes/minElementBytes) }
 
-// tooManyElements returns the error for a request with too many elements.
 func tooManyElements(n, bodyBytes int) error {
 	return fmt.Errorf("%d in %d bytes: %w: at most %d are allowed", n, bodyBytes, protocol.ErrTooManyElements, maxElementsIn(bodyBytes))
 }

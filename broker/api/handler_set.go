@@ -11,8 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/txn"
 )
 
-// This file only wires the handlers to their dependencies. "Slots" are semaphores that limit how many requests do some work at a time.
-
 // handlerSet has the handlers of all APIs. The routes in routes.go refer to its fields.
 type handlerSet struct {
 	versions        *apiVersions
@@ -22,8 +20,8 @@ type handlerSet struct {
 	findCoordinator *findCoordinator
 	metadata        *metadata
 	replicas        *replicaHandlers
-	controller      *controllerHandlers // requests to the controller
-	fromController  *fromController     // LeaderAndIsr, UpdateMetadata and StopReplica
+	controller      *controllerHandlers
+	fromController  *fromController
 	topics          *topicHandlers
 	groups          *groupHandlers
 	streams         *streamsGroupHandlers
@@ -36,22 +34,20 @@ type handlerSet struct {
 
 	// failover makes requests for metadata wait for the new leaders during a fail-over. It may be nil.
 	failover *failover.Agent
-	faults   *faults.List // nil unless tests may cause faults
+	faults   *faults.List
 
 	// These limit how many requests of one API are handled at a time. A route uses one of them as its MaxConcurrent.
 	maxComputing int // for requests that mainly compute
 	maxWaiting   int // for requests that may wait, such as Metadata for a new topic
 }
 
-// newHandlerSet builds the handlers from their dependencies.
 func newHandlerSet(d *Deps, sessions *fetch.Manager) *handlerSet {
 	h := &handlerSet{failover: d.Failover, faults: d.Faults, maxComputing: d.Sizes.SpareCores(), maxWaiting: d.Sizes.WaitingHandlers()}
 	h.audit = auditor{d}
-	codes := errorCodes{log: d.Logger} // converts Go errors to Kafka's error codes
+	codes := errorCodes{log: d.Logger}
 	addRetry := txn.AddRetry{Backoff: d.GroupLimits.AddPartitionsBackoff, Max: d.GroupLimits.AddPartitionsBackoffMax}
-	// guard makes sure that a partition belongs to a transaction before the transaction writes to it (KIP-890).
 	guard := &txnGuard{verifier: txn.NewVerifier(d.BrokerID, d.Coordinators.Transactions, addRetry), features: d.Features}
-	creator := &autoCreator{topics: d.Topics, view: d.View} // creates the missing topics that requests need
+	creator := &autoCreator{topics: d.Topics, view: d.View}
 
 	h.buildRecordHandlers(d, codes, sessions, guard)
 	h.buildClusterHandlers(d, codes, creator)
@@ -69,8 +65,8 @@ func (h *handlerSet) buildRecordHandlers(d *Deps, codes errorCodes, sessions *fe
 		sessions:    sessions,
 		faults:      d.Faults,
 		codes:       codes,
-		conversions: budget.NewSlots(d.Sizes.Conversions()),   // for conversions to old message formats
-		oldFetches:  budget.NewSlots(sizing.OldFetchesAtOnce), // for the fetches of old clients, which have no max_bytes
+		conversions: budget.NewSlots(d.Sizes.Conversions()),
+		oldFetches:  budget.NewSlots(sizing.OldFetchesAtOnce),
 	}
 	h.fetch.clientWork.Limit = d.FetchWorkBytes
 	h.fetch.followerWork.Limit = d.FetchWorkBytes
@@ -108,7 +104,7 @@ func (h *handlerSet) buildClusterHandlers(d *Deps, codes errorCodes, creator *au
 		coordinators: d.Coordinators,
 		codes:        codes,
 		received:     cmp.Or(d.Received, new(Received)),
-		busy:         make(chan struct{}, 1), // serves as a lock
+		busy:         make(chan struct{}, 1),
 		roleRefusals: refusalLog{log: d.Logger},
 		stopRefusals: refusalLog{log: d.Logger},
 	}

@@ -24,9 +24,6 @@ import (
 )
 
 // Each type below handles a set of APIs, and has the parts of the broker that they need. The types are safe for concurrent use.
-//
-// Several types have the same fields. view is the broker's metadata cache. codes converts errors to Kafka's error codes. catchUp
-// waits until this broker has applied what it has written to ZooKeeper, so that a client sees its change with its next request.
 
 // groupHandlers serves classic groups, consumer groups and their offsets.
 type groupHandlers struct {
@@ -43,7 +40,6 @@ type groupHandlers struct {
 	fetchSlots *budget.Slots
 }
 
-// streamsGroupHandlers serves the requests of streams groups.
 type streamsGroupHandlers struct {
 	groups   *group.Coordinator
 	creator  *internalTopicCreator
@@ -62,7 +58,6 @@ type shareGroupHandlers struct {
 	codes      errorCodes
 }
 
-// txnHandlers serves transactions and producer ids.
 type txnHandlers struct {
 	txns            *txn.Coordinator
 	groups          *group.Coordinator
@@ -84,7 +79,6 @@ type txnHandlers struct {
 	idSlots *budget.Slots
 }
 
-// topicHandlers creates, expands and deletes topics.
 type topicHandlers struct {
 	controller     Controller
 	topics         Topics
@@ -94,7 +88,6 @@ type topicHandlers struct {
 	codes          errorCodes
 }
 
-// controllerHandlers serves the requests that go to the controller.
 type controllerHandlers struct {
 	controller Controller
 	view       *cluster.View
@@ -110,7 +103,6 @@ type replicaHandlers struct {
 	codes    errorCodes
 }
 
-// securityHandlers serves ACLs, delegation tokens and SCRAM users.
 type securityHandlers struct {
 	acls       ACLs // nil without an authorizer
 	tokens     *tokens.Manager

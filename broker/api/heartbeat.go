@@ -11,7 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// heartbeat keeps the session of a classic group's member alive.
 func (h *groupHandlers) heartbeat(_ context.Context, r *server.Request, req *kmsg.HeartbeatRequest, resp *kmsg.HeartbeatResponse) error {
 	if !authorizeOne(r, acl.Read, acl.Group, req.Group) {
 		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code

@@ -15,8 +15,8 @@ func (h *configHandlers) incrementalAlterConfigs(
 	ctx context.Context, r *server.Request, req *kmsg.IncrementalAlterConfigsRequest, resp *kmsg.IncrementalAlterConfigsResponse,
 ) error {
 	changes := incrementalChanges(req)
-	// Some settings make the broker copy records between topics: the dead letter topic of a group, and the routes of a relay
-	// topic. deadLetterRights and relayRights check that the sender would be allowed to make these copies itself.
+	// Some settings make the broker write records to another topic: the dead letter topic of a group, and the routes of a relay
+	// topic. deadLetterRights and relayRights check that the sender would be allowed to do that itself.
 	apply := func(c *resourceChange) error {
 		switch c.kind {
 		case kmsg.ConfigResourceTypeBroker:
@@ -30,7 +30,7 @@ func (h *configHandlers) incrementalAlterConfigs(
 		}
 		return h.topics.IncrementalAlterConfigs(ctx, c.name, c.ops, relayRights(r), req.ValidateOnly)
 	}
-	errs := h.applyChanges(ctx, r, changes, req.ValidateOnly, apply) // calls apply for each change that is valid and authorized
+	errs := h.applyChanges(ctx, r, changes, req.ValidateOnly, apply)
 	for i, c := range changes {
 		out := kmsg.IncrementalAlterConfigsResponseResource{ResourceType: c.kind, ResourceName: c.name}
 		out.ErrorCode, out.ErrorMessage = h.codes.withMessage(errs[i])
@@ -39,7 +39,6 @@ func (h *configHandlers) incrementalAlterConfigs(
 	return nil
 }
 
-// incrementalChanges returns the changes of a request.
 func incrementalChanges(req *kmsg.IncrementalAlterConfigsRequest) []resourceChange {
 	changes := make([]resourceChange, len(req.Resources))
 	for i, q := range req.Resources {

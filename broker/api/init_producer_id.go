@@ -23,7 +23,7 @@ func (h *txnHandlers) initProducerID(
 	hasEpoch := req.ProducerEpoch != txn.NoEpoch
 	var err error // unlike result.Err, this is not sent: it means that the connection has ended
 	switch {
-	case result.Err != nil: // the sender is not authorized
+	case result.Err != nil:
 	case hasID != hasEpoch:
 		result.Err = kerr.InvalidRequest
 	case req.TransactionalID == nil: // an idempotent producer
@@ -70,18 +70,16 @@ func (h *txnHandlers) initIdempotent(ctx context.Context) (txn.InitResult, error
 	return txn.InitResult{ProducerID: id}, nil
 }
 
-// initTransactional passes the request to the transaction coordinator, and waits for its result.
 func (h *txnHandlers) initTransactional(ctx context.Context, r *server.Request, req *kmsg.InitProducerIDRequest) (txn.InitResult, error) {
 	q := txn.InitRequest{
 		ID:         *req.TransactionalID,
 		TimeoutMS:  req.TransactionTimeoutMillis,
 		ProducerID: req.ProducerID,
 		Epoch:      req.ProducerEpoch,
-		// A mirror may have copied batches from another cluster to this one. The ids of their producers, the "old producers", lie
-		// below this bound. The coordinator gives a new producer no id below the bound.
+		// The producers of the batches that a mirror has copied have ids below this bound. The coordinator gives a new producer
+		// no such id.
 		OldProducers: mirrorconfig.OldProducerIDBound(h.settings.Broker().Mirrors),
 	}
-	// If the broker begins to stop during the wait, this result makes the client look for the new coordinator.
 	resultIfStopping := txn.InitResult{ProducerID: txn.NoProducerID, Epoch: txn.NoEpoch, Err: kerr.NotCoordinator}
 	return await(ctx, r, resultIfStopping, func(respond func(txn.InitResult)) { h.txns.InitProducerID(q, respond) })
 }

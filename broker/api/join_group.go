@@ -20,8 +20,6 @@ func (h *groupHandlers) joinGroup(ctx context.Context, r *server.Request, req *k
 		return nil
 	}
 	q := joinRequest(r, req)
-	// await waits until the coordinator calls respond. If the broker begins to stop first, resultIfStopping makes
-	// the client look for another coordinator.
 	resultIfStopping := group.JoinResult{Err: kerr.NotCoordinator, MemberID: q.MemberID, Generation: group.NoGeneration}
 	j, err := await(ctx, r, resultIfStopping, func(respond func(group.JoinResult)) { h.groups.Join(q, respond) })
 	if err != nil {
@@ -50,7 +48,6 @@ func (h *groupHandlers) joinGroup(ctx context.Context, r *server.Request, req *k
 	return nil
 }
 
-// joinRequest converts a request to the form that the coordinator takes.
 func joinRequest(r *server.Request, req *kmsg.JoinGroupRequest) *group.JoinRequest {
 	version := r.Header.Version
 	q := &group.JoinRequest{

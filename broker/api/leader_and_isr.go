@@ -14,7 +14,6 @@ import (
 // recoveringLeader is the leader recovery state after an unclean election (KIP-704).
 const recoveringLeader = 1
 
-// leaderAndISR makes this broker the leader or a follower of partitions.
 func (h *fromController) leaderAndISR(
 	ctx context.Context, r *server.Request, req *kmsg.LeaderAndISRRequest, resp *kmsg.LeaderAndISRResponse,
 ) error {
@@ -25,8 +24,8 @@ func (h *fromController) leaderAndISR(
 	req.TopicStates = nil
 	partitionErrs, requestErr := h.applyRoles(ctx, r, req, changes)
 	if requestErr == nil {
-		// Each registration in ZooKeeper gives this broker a new broker epoch. Store the epoch that the request was addressed to. If
-		// the stored epoch is the current one, the controller has sent roles since the latest registration.
+		// Store the epoch that the request was addressed to. If the stored epoch is the current one, the controller has sent roles
+		// since the latest registration.
 		h.received.Roles.Store(req.BrokerEpoch)
 	}
 	resp.ErrorCode = h.codes.of(requestErr)
@@ -45,9 +44,8 @@ func (h *fromController) leaderAndISR(
 func (h *fromController) applyRoles(
 	ctx context.Context, r *server.Request, req *kmsg.LeaderAndISRRequest, changes []replica.RoleChange,
 ) ([]error, error) {
-	h.lock() // the controller's requests are handled one at a time
+	h.lock()
 	defer h.unlock()
-	// admit refuses an outdated request, and a sender that lacks the permission ClusterAction.
 	if err := h.admit(r, req.ControllerEpoch, req.BrokerEpoch); err != nil {
 		return nil, err
 	}

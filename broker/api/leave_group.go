@@ -12,7 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// leaveGroup removes members from a classic group. Since version 3, a request can name several members.
 func (h *groupHandlers) leaveGroup(_ context.Context, r *server.Request, req *kmsg.LeaveGroupRequest, resp *kmsg.LeaveGroupResponse) error {
 	if !authorizeOne(r, acl.Read, acl.Group, req.Group) {
 		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code

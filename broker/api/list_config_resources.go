@@ -23,7 +23,7 @@ var configResourceTypes = []kmsg.ConfigResourceType{
 func (h *configHandlers) listConfigResources(
 	ctx context.Context, r *server.Request, req *kmsg.ListConfigResourcesRequest, resp *kmsg.ListConfigResourcesResponse,
 ) error {
-	err := clusterError(r, acl.DescribeConfigs) // nil if the sender has this right on the cluster
+	err := clusterError(r, acl.DescribeConfigs)
 	if err == nil && r.Header.Version > 0 {
 		resp.ConfigResources, err = h.listResources(ctx, req.ResourceTypes)
 	}

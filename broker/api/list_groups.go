@@ -15,7 +15,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// listGroups lists the groups that this broker coordinates.
 func (h *groupHandlers) listGroups(_ context.Context, r *server.Request, req *kmsg.ListGroupsRequest, resp *kmsg.ListGroupsResponse) error {
 	list, err := h.groups.List()
 	if err == nil {

@@ -29,7 +29,7 @@ const maxRepeats = 10
 func (h *replicaHandlers) listOffsets(
 	ctx context.Context, r *server.Request, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse,
 ) error {
-	times := map[protocol.TopicPartition]int{} // how often the request names each partition
+	times := map[protocol.TopicPartition]int{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			times[protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}]++
@@ -39,7 +39,7 @@ func (h *replicaHandlers) listOffsets(
 	if r.Header.Version == 0 {
 		maxTimes = maxRepeats
 	}
-	var mayDescribe server.Verdict // nil allows all
+	var mayDescribe server.Verdict
 	if !r.IsBrokerRead() {
 		mayDescribe = authorizeAll(r, acl.Describe, acl.Topic, req.Topics, func(t *kmsg.ListOffsetsRequestTopic) string { return t.Topic })
 	}

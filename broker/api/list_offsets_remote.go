@@ -47,7 +47,6 @@ func (h *replicaHandlers) searchRemote(ctx context.Context, r *server.Request, r
 		return
 	}
 	defer h.searches.Add(-cost)
-	// Return the request's memory to the server's budget.
 	r.ReleaseBody()
 	r.ReleaseReserved()
 	timeout := maxSearchTime
@@ -64,7 +63,7 @@ func (h *replicaHandlers) searchRemote(ctx context.Context, r *server.Request, r
 	r.Yield(func() {
 		select {
 		case <-done:
-		case <-r.Draining(): // the broker stops
+		case <-r.Draining():
 			cancel()
 			<-done
 		}

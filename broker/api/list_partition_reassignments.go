@@ -41,9 +41,8 @@ func (h *controllerHandlers) listPartitionReassignments(
 		resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(err)
 		return nil
 	}
-	topicIndex := map[string]int{} // the position of each topic in resp.Topics
+	topicIndex := map[string]int{}
 	for _, m := range running {
-		// TopicEntry finds the topic in the response, or appends a new entry for it.
 		t := protocol.TopicEntry(&resp.Topics, topicIndex, m.Topic, func() kmsg.ListPartitionReassignmentsResponseTopic {
 			return kmsg.ListPartitionReassignmentsResponseTopic{Topic: m.Topic}
 		})

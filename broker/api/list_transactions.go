@@ -13,7 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/txn"
 )
 
-// listTransactions lists the transactional ids that this broker coordinates.
 func (h *txnHandlers) listTransactions(
 	ctx context.Context, r *server.Request, req *kmsg.ListTransactionsRequest, resp *kmsg.ListTransactionsResponse,
 ) error {
@@ -31,7 +30,7 @@ func (h *txnHandlers) listTransactions(
 	}
 	matches, err := compileIDPattern(req.TransactionalIDPattern)
 	if err != nil {
-		*resp = kmsg.ListTransactionsResponse{ErrorCode: h.codes.of(err)} // the response has only the error
+		*resp = kmsg.ListTransactionsResponse{ErrorCode: h.codes.of(err)}
 		return nil
 	}
 	list, err := h.txns.List(filter)
@@ -41,7 +40,6 @@ func (h *txnHandlers) listTransactions(
 		err = checkNoElection(h.replicas, protocol.TransactionStateTopic)
 	}
 	resp.ErrorCode = h.codes.of(err)
-	// Leave out the ids that the client may not describe.
 	visible := authorizeAll(r, acl.Describe, acl.TransactionalID, list, func(t *txn.ListedTransaction) string { return t.ID })
 	for _, t := range allowedOf(list, visible) {
 		if ctx.Err() != nil {

@@ -18,14 +18,13 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// metadata handles Metadata requests, which return the brokers, the topics, and the leaders and replicas of partitions.
 type metadata struct {
 	clusterID string
 	view      *cluster.View
 	settings  *config.Settings
-	creator   *autoCreator // creates missing topics
+	creator   *autoCreator
 	audit     auditor
-	codes     errorCodes // converts errors to Kafka's error codes
+	codes     errorCodes
 	cache     *MetadataCache
 
 	maxPartitions int32 // the most partitions in one page of DescribeTopicPartitions
@@ -37,7 +36,6 @@ func (h *metadata) handle(ctx context.Context, r *server.Request) error {
 		return err
 	}
 	req := m.(*kmsg.MetadataRequest)
-	// w encodes the response directly from a snapshot of the cluster. Its methods append to a buffer, and return it.
 	w := metadataWriter{
 		snapshot:          h.view.Snapshot(),
 		listener:          r.Listener.Name,
@@ -61,7 +59,7 @@ func (h *metadata) handle(ctx context.Context, r *server.Request) error {
 		w.clusterOperations = operationsOnCluster(r)
 	}
 	if !r.Subject().Unrestricted() {
-		w.sender = r // w needs the request only if ACLs restrict the client
+		w.sender = r
 	}
 	wantsAll := req.Topics == nil || (w.version == 0 && len(req.Topics) == 0) // version 0 has no null list
 	hasID := func(t kmsg.MetadataRequestTopic) bool { return t.TopicID != [16]byte{} }
@@ -115,10 +113,10 @@ func (h *metadata) byName(
 			names = append(names, *t.Topic)
 		}
 	}
-	mayDescribe := r.Authorize(acl.Describe, acl.Topic, names...) // mayDescribe.Allows(i) is the decision for names[i]
+	mayDescribe := r.Authorize(acl.Describe, acl.Topic, names...)
 	missing, created := h.createMissing(ctx, r, w.snapshot, names, mayDescribe, autoCreateIsOn)
 	if len(created.names) > 0 {
-		w.snapshot = h.creator.await(ctx, r, created, nil) // waits for their leaders; nil: there is no callback
+		w.snapshot = h.creator.await(ctx, r, created, nil)
 	}
 	b = wire.AppendArrayLen(w.head(b, h.clusterID), len(names), w.flexible)
 	for i, name := range names {

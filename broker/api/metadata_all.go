@@ -11,9 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file responds to Metadata requests for all topics. The MetadataCache divides the topics into a fixed number of blocks
-// (topicBlockCount), and keeps each block in encoded form. A response has one part for each block: the block's bytes without the
-// topics that the client is not allowed to describe.
+// This file responds to Metadata requests for all topics. A response has one part for each block of the MetadataCache: the
+// block's bytes without the topics that the client is not allowed to describe.
 //
 // The response is never built in memory. The method open computes its size, and the server reads it piece by piece with ReadAt.
 
@@ -51,13 +50,13 @@ func (p *topicsPart) hides(topic int) bool {
 // appendAllTopics appends the body of a response about all topics that the sender may describe.
 func (h *metadata) appendAllTopics(r *server.Request, w *metadataWriter, response *server.Response) error {
 	topics, size := h.cache.open(w, r.Subject())
-	response.Buf = w.head(response.Buf, h.clusterID) // the fields before the topics
+	response.Buf = w.head(response.Buf, h.clusterID)
 	response.Buf = wire.AppendArrayLen(response.Buf, topics.count, w.flexible)
 	err := response.AppendRange(server.Range{File: topics, Len: size, Owner: topics}) // the server calls the Owner's Release
 	if err != nil {
 		return err
 	}
-	response.Buf = w.tail(response.Buf) // the fields after the topics
+	response.Buf = w.tail(response.Buf)
 	return nil
 }
 
@@ -67,7 +66,7 @@ func (c *MetadataCache) open(w *metadataWriter, subject acl.Subject) (a *allTopi
 	a = &allTopics{cache: c, subject: subject}
 	// The response is sent after the request has ended, so its writer must not refer to the request.
 	w.sender = nil
-	toSend := c.register(a, w) // sets w.snapshot
+	toSend := c.register(a, w)
 	describesAll := subject.AllowsAll(acl.Describe, acl.Topic)
 	for i, block := range toSend.blocks {
 		part := &a.parts[i]
@@ -115,7 +114,6 @@ func (p *topicsPart) size(e *encodedBlock) int {
 	return size
 }
 
-// topic returns the bytes of the i-th topic.
 func (e *encodedBlock) topic(i int) []byte {
 	if i == 0 {
 		return e.bytes[:e.topicEnds[0]]
@@ -126,7 +124,6 @@ func (e *encodedBlock) topic(i int) []byte {
 var errMetadataOutdated = errors.New("the client reads a Metadata response so slowly " +
 	"that the broker has dropped its old state of the cluster")
 
-// ReadAt implements io.ReaderAt.
 func (a *allTopics) ReadAt(dst []byte, offset int64) (n int, err error) {
 	toSend := a.toSend.Load()
 	if toSend == nil {
@@ -192,5 +189,4 @@ func (c *skippingCopier) add(b []byte) {
 	c.copied += copy(c.dst[c.copied:], b[skipped:])
 }
 
-// Release is called when the response has been sent or dropped.
 func (a *allTopics) Release() { a.cache.unregister(a) }

@@ -27,7 +27,7 @@ type MetadataCache struct {
 	snapshot *cluster.Snapshot
 	blocks   *[topicBlockCount]*topicBlock // the blocks of snapshot; the array is replaced, never changed
 	encoded  map[blockFormat]*encodedBlock
-	bytes    int64  // the total size of encoded
+	bytes    int64
 	uses     uint64 // counts the calls of encode; it is the clock for encodedBlock.lastUse
 	scratch  []byte
 

@@ -7,8 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 )
 
-// The MetadataCache divides all topics into blocks, and caches the encodings of each block under the block's pointer. This file
-// replaces blocks when the cluster's metadata changes.
+// This file replaces the blocks of the MetadataCache when the cluster's metadata changes.
 //
 // A response is sent from the immutable snapshot and blocks with which it began, so a slow client keeps old metadata alive. To bound
 // that memory, c.replacedBytes adds up the size of everything that has been replaced.

@@ -12,7 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// offsetDelete deletes committed offsets of a group.
 func (h *groupHandlers) offsetDelete(
 	_ context.Context, r *server.Request, req *kmsg.OffsetDeleteRequest, resp *kmsg.OffsetDeleteResponse,
 ) error {

@@ -34,7 +34,7 @@ func (h *groupHandlers) offsetFetch(
 		return h.offsetFetchOneGroup(ctx, r, req, resp)
 	}
 	groups := namesOf(req.Groups, func(g *kmsg.OffsetFetchRequestGroup) string { return g.Group })
-	described := r.Authorize(acl.Describe, acl.Group, groups...) // has a verdict for each group, by index
+	described := r.Authorize(acl.Describe, acl.Group, groups...)
 	// A replaced coordinator must not return old offsets. So the in-sync replicas must confirm that this broker still coordinates
 	// each group. The map unconfirmed has an error for each group that they have not confirmed.
 	unconfirmed := h.groups.ConfirmLeader(ctx, described.Allowed(groups)...)
@@ -44,7 +44,7 @@ func (h *groupHandlers) offsetFetch(
 	}
 	defer h.fetchSlots.Release()
 	offsets := h.fetchGroups(r, req, resp, described, unconfirmed)
-	r.Expect(smallBody + offsetSize*offsets) // the estimated size, so that the encoding allocates only once
+	r.Expect(smallBody + offsetSize*offsets)
 	return nil
 }
 
@@ -108,7 +108,7 @@ func (h *groupHandlers) fetchGroup(
 	case refusal != nil:
 		err = refusal
 	case q.Topics == nil:
-		offsets, err = h.groups.FetchAllOffsets(nil, q.Group) // both methods append to their first argument
+		offsets, err = h.groups.FetchAllOffsets(nil, q.Group)
 	default:
 		named := partitionsOf(q)
 		offsets, err = h.groups.FetchOffsets(make([]group.CommittedOffset, 0, len(named)), q.Group, named)

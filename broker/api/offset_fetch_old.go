@@ -23,7 +23,7 @@ func (h *groupHandlers) offsetFetchOneGroup(
 	}
 	if r.Header.Version == 0 {
 		out := h.fetchFromZooKeeper(ctx, q)
-		hideOffsets(r, q, &out) // those of the topics that the sender may not describe
+		hideOffsets(r, q, &out)
 		setOnlyGroup(resp, out)
 		return nil
 	}
@@ -36,7 +36,7 @@ func (h *groupHandlers) offsetFetchOneGroup(
 	if r.Header.Version == 1 && out.ErrorCode != 0 { // this version has error codes only for partitions
 		out.Topics = groupErrors(q, out.ErrorCode)
 	}
-	r.Expect(smallBody + offsetSize*countOffsets(&out)) // the estimated size, so that the encoding allocates only once
+	r.Expect(smallBody + offsetSize*countOffsets(&out))
 	setOnlyGroup(resp, out)
 	return nil
 }

@@ -23,8 +23,8 @@ func (h *replicaHandlers) offsetForLeaderEpoch(
 	ctx context.Context, r *server.Request, req *kmsg.OffsetForLeaderEpochRequest, resp *kmsg.OffsetForLeaderEpochResponse,
 ) error {
 	hasClusterAction := r.AllowsCluster(acl.ClusterAction)
-	var mayDescribe server.Verdict // has a decision for each topic; nil allows all
-	if !hasClusterAction {         // brokers have ClusterAction; consumers need Describe on each topic
+	var mayDescribe server.Verdict
+	if !hasClusterAction { // brokers have ClusterAction; consumers need Describe on each topic
 		topicName := func(t *kmsg.OffsetForLeaderEpochRequestTopic) string { return t.Topic }
 		mayDescribe = authorizeAll(r, acl.Describe, acl.Topic, req.Topics, topicName)
 	}
@@ -84,8 +84,8 @@ func (c *epochCall) answerPartition(
 ) {
 	tp := protocol.TopicPartition{Topic: topic, Partition: asked.Partition}
 	version := c.sender.Header.Version
-	wantedEpoch := asked.LeaderEpoch // the epoch whose end the sender wants
-	currentEpoch := replica.NoEpoch  // the epoch that the sender takes for the current one
+	wantedEpoch := asked.LeaderEpoch
+	currentEpoch := replica.NoEpoch
 	if version >= 2 {
 		currentEpoch = asked.CurrentLeaderEpoch
 	}

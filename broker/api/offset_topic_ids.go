@@ -98,11 +98,9 @@ func isRefused(t *kmsg.OffsetFetchResponseGroupTopic) bool {
 	return code == kerr.UnknownTopicID.Code || code == kerr.TopicAuthorizationFailed.Code
 }
 
-// refuseOffsets replaces the offsets of a topic with an error.
 func refuseOffsets(t *kmsg.OffsetFetchResponseGroupTopic, code int16) {
-	const requireStable = false // do not check for offsets of open transactions
+	const requireStable = false
 	for j := range t.Partitions {
-		// The function committed builds the response for one partition. Build a response without an offset, and add the error.
 		t.Partitions[j] = committed(t.Partitions[j].Partition, &group.CommittedOffset{OffsetValue: noCommitted}, requireStable)
 		t.Partitions[j].ErrorCode = code
 	}

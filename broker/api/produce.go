@@ -32,8 +32,8 @@ type produce struct {
 	codes    errorCodes
 	retries  expectedRetries // the batches that got a retriable error; a producer's later batches must not overtake their retries
 
-	unconfirmed func() bool  // reports whether other brokers may have replaced this one without its knowledge; may be nil
-	faults      *faults.List // nil unless tests may cause faults
+	unconfirmed func() bool // reports whether other brokers may have replaced this one without its knowledge; may be nil
+	faults      *faults.List
 }
 
 // produceCall is the state of one Produce request.
@@ -47,7 +47,7 @@ type produceCall struct {
 	leaderWait    roleWait              // lets an append wait briefly if this broker is about to become leader; the zero value does not wait
 	response      produceResponse       // the encoder; its own field response is the buffer that the server sends
 	wait          *produceWait          // holds the response until the replicas have the records; nil if no partition has to wait
-	faultable     *faultable            // nil unless the request may meet a fault
+	faultable     *faultable
 	firstErr      error
 	wakeups       replica.Wakeups // the delayed fetches that the appends have woken
 	fewWakeups    [2]func()       // the initial backing array of wakeups, which saves an allocation

@@ -17,7 +17,6 @@ import (
 // This file appends the records of a Produce request, and encodes each partition's result at once. p.req is a cursor over the request:
 // its fields describe the current topic and partition. p.refusal is set if the whole request is refused.
 
-// produceToTopic appends to all partitions of the request's current topic, and encodes their results.
 func (p *produceCall) produceToTopic(ctx context.Context) {
 	topic, known := p.req.findTopic(p.hints.snapshot)
 	// Newer versions name a topic only by its id. If the id is unknown, there is no name for which ACLs could be checked.
@@ -55,14 +54,13 @@ func (p *produceCall) mayWrite(topic *cluster.Topic) bool {
 	return authorizeOne(p.sender, acl.Write, acl.Topic, string(p.req.topic))
 }
 
-// produceToPartition appends to one partition and encodes the result.
 func (p *produceCall) produceToPartition(ctx context.Context, topic *cluster.Topic, out *producePartition) {
 	tp := protocol.TopicPartition{Topic: topic.Name, Partition: p.req.partition}
 	if _, exists := topic.Partition(tp.Partition); !exists {
 		p.encodeRefusal(out, fmt.Errorf("%v: %w", tp, kerr.UnknownTopicOrPartition))
 		return
 	}
-	if err := p.verifyErrs[tp]; err != nil { // the partition could not be verified as part of the producer's transaction
+	if err := p.verifyErrs[tp]; err != nil {
 		err = produceErrorAfterVerify(err, p.req.version)
 		out.message = message(err)
 		p.encodeRefusal(out, err)
@@ -78,7 +76,7 @@ func (p *produceCall) produceToPartition(ctx context.Context, topic *cluster.Top
 	part, result, err := p.appendTo(ctx, tp, topic.ID)
 	if err != nil {
 		p.setError(out, err)
-		p.addErrorDetails(out, tp, part, err) // such as the current leader, or the invalid records
+		p.addErrorDetails(out, tp, part, err)
 		p.response.addPartition(out)
 		return
 	}
@@ -129,7 +127,6 @@ func (p *produceCall) appendTo(
 	return part, result, err
 }
 
-// batch returns the records of the current partition.
 func (p *produceCall) batch() sentBatch {
 	return sentBatch{connection: p.sender.Connection(), topic: p.req.topic, partition: p.req.partition, records: p.req.records}
 }
@@ -158,7 +155,6 @@ func (p *produceCall) await(part *replica.Partition, notify notifyFunc, result *
 	}
 }
 
-// isCommitted reports whether all in-sync replicas have the batch.
 func isCommitted(part *replica.Partition, result *replica.AppendResult) bool {
 	if epoch, leads := part.Leads(); !leads || epoch != result.LeaderEpoch {
 		return false

@@ -10,9 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// This file fills in the response for a partition of a Produce request that has failed. p.req is a cursor, and points at that partition.
+// This file fills in the response for a partition of a Produce request that has failed.
 
-// encodeRefusal encodes a partition with an error.
 func (p *produceCall) encodeRefusal(out *producePartition, err error) {
 	p.setError(out, err)
 	p.response.addPartition(out)

@@ -6,7 +6,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// firstProduceByID is the first version of Produce that names topics by their ids.
 const firstProduceByID = 13
 
 // produceRequest reads a Produce request without copying it. decode checks the whole request first, so that a
@@ -65,7 +64,7 @@ func (p *produceRequest) decode(version int16, body []byte) error {
 			p.recordBytes += len(p.records)
 		}
 	}
-	p.r.Tags(nil) // skips the tagged fields of the request
+	p.r.Tags(nil)
 	if p.r.Failed() {
 		return p.r.Err()
 	}
@@ -100,7 +99,6 @@ func (p *produceRequest) nextTopic() bool {
 	return !p.r.Failed()
 }
 
-// findTopic returns the current topic.
 func (p *produceRequest) findTopic(s *cluster.Snapshot) (topic *cluster.Topic, known bool) {
 	if p.version >= firstProduceByID {
 		return s.TopicByID(protocol.TopicID(p.topic))
@@ -108,7 +106,6 @@ func (p *produceRequest) findTopic(s *cluster.Snapshot) (topic *cluster.Topic, k
 	return s.Topic(string(p.topic))
 }
 
-// nextPartition moves to the next partition of the topic.
 func (p *produceRequest) nextPartition() bool {
 	if p.r.Failed() || p.partitionsLeft == 0 {
 		return false

@@ -8,7 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// producePartition is the result for one partition.
 type producePartition struct {
 	partition     int32
 	code          int16
@@ -137,7 +136,6 @@ func (w *produceResponse) end(nodes []nodeEndpoint) {
 	}
 }
 
-// nodeEndpoint is the endpoint of a leader in a hint.
 type nodeEndpoint struct {
 	id   int32
 	host string
@@ -157,7 +155,6 @@ func appendNodeEndpoints(b []byte, nodes []nodeEndpoint) []byte {
 	return append(b, field...)
 }
 
-// appendNodes appends the array of a field NodeEndpoints.
 func appendNodes(b []byte, nodes []nodeEndpoint) []byte {
 	const flexible = true
 	b = wire.AppendArrayLen(b, len(nodes), flexible)

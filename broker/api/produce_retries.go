@@ -73,7 +73,6 @@ func (s sentBatch) retryKey() (key uint64, sequence int32, ok bool) {
 	return maphash.Comparable(retryKeySeed, f), b.BaseSequence(), true
 }
 
-// add records that a batch got a retriable error.
 func (e *expectedRetries) add(s sentBatch) {
 	key, sequence, ok := s.retryKey()
 	if !ok {
@@ -94,7 +93,6 @@ func (e *expectedRetries) add(s sentBatch) {
 	e.batches[key] = refusedBatch{sequence, now.Add(retryWindow)}
 }
 
-// awaitsEarlierBatch reports whether the retry of an earlier batch of the same producer and partition is expected.
 func (e *expectedRetries) awaitsEarlierBatch(s sentBatch) bool {
 	if e.count.Load() == 0 {
 		return false

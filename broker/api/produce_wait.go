@@ -17,9 +17,9 @@ import (
 // writes the codes and releases the response. It does not block on the socket.
 //
 // The handler calls add for each partition, queues the response on its connection, and calls begin. The connection sends a
-// queued response only once it is released. A leader hint names a partition's new leader (KIP-951, from version 10 on).
+// queued response only once it is released.
 type produceWait struct {
-	codes   errorCodes // turns errors into error codes
+	codes   errorCodes
 	view    *cluster.View
 	version int16
 
@@ -79,7 +79,6 @@ func (w *produceWait) begin(queued *server.QueuedResponse, h hints, timeout time
 	w.release()
 }
 
-// complete stores the result of a partition.
 func (w *produceWait) complete(i int, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -14,7 +14,7 @@ func limitFetch(client *quota.Client, req *fetch.Request) {
 	if !client.Limited(quota.Fetch) { // a cheap check whether any client has such a quota
 		return
 	}
-	maxBurst, hasQuota := client.MaxBurst(quota.Fetch) // the most bytes that this client can get at once
+	maxBurst, hasQuota := client.MaxBurst(quota.Fetch)
 	if !hasQuota {
 		return
 	}

@@ -12,8 +12,8 @@ import (
 // relayRights returns the function that checks the sender's rights when it sets the routes of a relay topic. It returns
 // nil if no ACLs apply.
 //
-// The broker copies the records of a relay topic to other topics, the targets of its routes, without checking ACLs. The sender
-// therefore needs the rights that it would need to make these copies itself: Read on the relay topic, and Write on each target.
+// The relay forwards records to the targets without checking ACLs. The sender therefore needs the rights that it would need to
+// forward them itself: Read on the relay topic, and Write on each target.
 func relayRights(r *server.Request) topics.RelayRights {
 	if !r.Restricted() {
 		return nil

@@ -8,11 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file has the reports about who a sender is and which access policy applies. A report is a read-only setting in a
-// DescribeConfigs response, and res is the requested resource. Each report has a function that returns its value, or nil for none.
-//
-// A report may also have a function …Rights. That function refuses the resource with an error, grants this report and nothing else
-// (grantOnlyReport), or leaves the decision to the usual check of DESCRIBE_CONFIGS (useUsualCheck).
+// This file has the reports about who a sender is and which access policy applies.
 
 // maxIdentityReports is how many calls of identityReport may wait for another broker at a time.
 const maxIdentityReports = 4
@@ -47,7 +43,6 @@ func (res *describedResource) senderIdentity() accessstatus.Client {
 	return accessstatus.Client{Principal: res.sender.Principal.String(), Host: acl.Host(res.sender.ClientHost)}
 }
 
-// whoAmIReport has the sender's principal and address, as the ACLs see them.
 func whoAmIReport(res *describedResource) any { return res.senderIdentity() }
 
 // policyReport has the super users, and says whether resources without ACLs are open to everyone.
@@ -67,11 +62,10 @@ func identityReport(res *describedResource) (value any) {
 		return nil
 	}
 	// res.ownLogins finds that out by asking the next broker in the cluster's list, which may be asking this one at the same time. So
-	// the wait must not block other DescribeConfigs requests. Yield exempts it from the limit on concurrent requests. The semaphore
-	// identitySlots, which has maxIdentityReports slots, limits it instead.
+	// the wait must not block other DescribeConfigs requests. It yields. The semaphore identitySlots limits it instead of the route.
 	res.sender.Yield(func() {
 		if err := async.Acquire(res.ctx, res.identitySlots); err != nil {
-			return // res.ctx has ended, so there is no report
+			return
 		}
 		defer func() { <-res.identitySlots }()
 		value = accessstatus.Broker{Logins: res.ownLogins(res.ctx), Tiered: res.tiering != nil}

@@ -8,24 +8,19 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file computes reports on the broker itself, which DescribeConfigs returns as read-only settings.
-// A result of nil means that there is no report. res is one resource of the request. It also has the parts of the broker, such as
-// res.reporter, which are nil if the broker lacks them.
+// This file has the reports on the broker itself.
 
 // brokerQuery parses the name of the requested setting as a query of package report, which asks for the broker's problems, its
 // clients, or the history of its metrics. ok is false if the request is no such query.
 func brokerQuery(res *describedResource) (query report.Query, ok bool) {
-	if res.reporter == nil || !res.mayGetLargeReport() { // among other things, the request must name exactly one setting
+	if res.reporter == nil || !res.mayGetLargeReport() {
 		return query, false
 	}
 	return report.Parse(res.ConfigNames[0])
 }
 
-// brokerReportRights checks the right to the topic, group or queue (share group) of a query, and that the query is for this broker.
-// Other queries need no right here, because brokerReport leaves out what the client may not describe.
-//
-// With grantOnlyReport, the client gets the report and no settings, and needs no DESCRIBE_CONFIGS on the broker. With useUsualCheck
-// it needs that right. An error refuses the resource, whatever the first result is.
+// brokerReportRights checks the right to the topic, group or queue of a query, and that the query is for this broker. Other queries
+// need no right here, because brokerReport leaves out what the client may not describe.
 func brokerReportRights(res *describedResource) (reportAccess, error) {
 	query, ok := brokerQuery(res)
 	if !ok {
@@ -34,7 +29,7 @@ func brokerReportRights(res *describedResource) (reportAccess, error) {
 	allowed := func(op acl.Operation, t acl.ResourceType) bool {
 		return authorizeOne(res.sender, op, t, query.Name)
 	}
-	switch { // errorAsInKafka adds Kafka's message to an error code
+	switch {
 	case query.Kind == report.Topic && !allowed(acl.Describe, acl.Topic):
 		return useUsualCheck, errorAsInKafka(kerr.TopicAuthorizationFailed)
 	case query.Kind == report.Group && !allowed(acl.Describe, acl.Group):

@@ -9,13 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file has the report on the applications that use this broker. A client requests a report with DescribeConfigs, as if the
-// report were a setting of the broker (see configReport). In place of a setting's name, the client sends a query, which brokerQuery
-// parses. The query can ask for the applications of one user or one topic.
-//
-// prepareClientsReport runs first. Its result grantOnlyReport means: skip the usual check for DESCRIBE_CONFIGS, and respond with no
-// settings, only with what clientsReport returns. clientsReport then checks the sender's rights itself. The result useUsualCheck
-// means: authorize the request like any other DescribeConfigs.
+// This file has the report on the applications that use this broker.
 
 const (
 	// maxClientsBytes limits the size of the applications in a report, in bytes of JSON. About 15,000 typical applications fit.
@@ -36,7 +30,7 @@ func prepareClientsReport(res *describedResource) (reportAccess, error) {
 	if err := res.checkBrokerID(res.ResourceName); err != nil {
 		return useUsualCheck, err
 	}
-	if !res.sender.AllowsCluster(acl.Describe) { // like AuthorizeCluster, but without a line in the audit log
+	if !res.sender.AllowsCluster(acl.Describe) {
 		return grantOnlyReport, nil // clientsReport will only say Denied, so reserve no memory
 	}
 	return grantOnlyReport, res.sender.Reserve(res.ctx, min(res.sender.Clients().Len()*clientCost, maxClientsCost))

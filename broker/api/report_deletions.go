@@ -13,7 +13,7 @@ import (
 // This file has the controller's reports on topics that are being deleted. They need the same rights as the requests that list and
 // start reassignments, and like these they name all topics.
 
-// maxDeletionReports is how many reports may wait for the controller's loop at a time. It is the capacity of res.deletionSlots.
+// maxDeletionReports is how many reports may wait for the controller's loop at a time.
 const maxDeletionReports = 4
 
 // deletionsRights checks only that the request is for this broker. The reports check the sender's rights themselves.

@@ -7,8 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file has the reports about share groups that brokers request from each other. A report is a read-only setting in a
-// DescribeConfigs response; see configReport. The functions that build a report return nil if they cannot give it.
+// This file has the reports about share groups that brokers request from each other.
 
 // groupReportRights allows only brokers to ask, which it recognizes by the right CLUSTER_ACTION. This check replaces the
 // usual one, so the brokers' user needs no right on the group.
@@ -32,11 +31,10 @@ func groupReport(res *describedResource) any {
 	return g
 }
 
-// claimReport handles a "claim": another broker asks this one to give a member of a share group no records for a few seconds.
-// That broker can then give the member a record while the member holds no other. The claim is encoded in the name of the
-// setting, and the result is its value.
+// claimReport handles another broker's claim on a member of a share group. The claim is encoded in the name of the setting, and
+// the result is its value.
 func claimReport(res *describedResource) any {
-	if res.shares == nil || !res.asksOnlyForReport() { // one request may name only one group and one claim
+	if res.shares == nil || !res.asksOnlyForReport() {
 		return nil
 	}
 	claim, ok := sharestatus.ParseClaim(res.ConfigNames[0])

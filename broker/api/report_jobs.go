@@ -7,8 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file has the report on the jobs of a share group, which are its unfinished records. A report is a read-only setting
-// in a DescribeConfigs response; see configReport.
+// This file has the report on the jobs of a share group.
 
 // jobsQuery parses the query, which the client encodes in the name of the requested setting. This report can be large. So ok
 // is false unless the request asks for nothing else, and has a version that allows long values.
@@ -41,9 +40,8 @@ func jobsReport(res *describedResource) any {
 		return nil
 	}
 	var found sharestatus.Jobs
-	// Peek may wait for the share coordinator. Yield tells the server that the handler waits instead of working.
 	res.sender.Yield(func() { found = res.shares.Peek(res.ctx, res.ResourceName, &query) })
-	if !res.sender.Allows(acl.Describe, acl.Group, res.ResourceName) { // unlike authorizeOne, Allows writes nothing to the audit log
+	if !res.sender.Allows(acl.Describe, acl.Group, res.ResourceName) {
 		for i := range found.Jobs {
 			found.Jobs[i].Member = ""
 		}

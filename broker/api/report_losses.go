@@ -17,7 +17,7 @@ import (
 // same result at once.
 
 const (
-	// maxLossReports is how many requests may have the list of losses in memory at a time. It is the capacity of res.lossSlots.
+	// maxLossReports is how many requests may have the list of losses in memory at a time.
 	maxLossReports = 2
 	// The memory in bytes for building a report, including the copies that exist until it is encoded.
 	lossCost      = 800 // for each loss

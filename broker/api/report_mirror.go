@@ -16,17 +16,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file has the reports about mirrors, which copy topics from another cluster (the source). A report is requested like a setting
-// in DescribeConfigs. Some reports are commands: the request makes the broker act, and the value is the outcome.
-//
-// A function whose name ends in Report returns a report's value, or nil if there is none. If it must wait, it does so inside
-// res.sender.Yield, so that the request does not count towards the limit of concurrent requests meanwhile.
-//
-// A function whose name ends in Rights runs first, and authorizes the report. With the result grantOnlyReport, the sender gets the
-// report alone. With useUsualCheck, the sender needs DESCRIBE_CONFIGS, as for an ordinary setting. If the function
-// also returns an error, the sender gets that error instead of the report.
-//
-// Both kinds of function get the resource of the request as res.
+// This file has the reports about mirrors. Some reports are commands: the request makes the broker act, and the value is the
+// outcome.
 
 // Mirrors produces the reports. *mirror.Manager implements it.
 type Mirrors interface {
@@ -34,7 +25,7 @@ type Mirrors interface {
 	TopicStatus(topic string) []mirrorstatus.Partition
 	Status(ctx context.Context) mirrorstatus.Broker
 	Refresh(ctx context.Context, mirror string) mirrorstatus.Round          // a command: compare both clusters now
-	Restore(ctx context.Context, mirror string) mirrorstatus.Round          // a command: reset the groups' offsets after a trial fail-over
+	Restore(ctx context.Context, mirror string) mirrorstatus.Round          // a command: reset the groups' offsets after a drill
 	Probe(ctx context.Context, mirror string) mirrorstatus.Probe            // whether this broker reaches the source
 	Forks(ctx context.Context, mirror string) []mirrorstatus.Fork           // the offsets from which logs differ from the source's
 	Candidates(ctx context.Context, mirror string) mirrorstatus.Candidates  // the existing topics that can begin to follow the mirror
@@ -42,7 +33,7 @@ type Mirrors interface {
 	Leftovers(ctx context.Context) mirrorstatus.Leftovers                   // a command: see leftoversReport
 }
 
-// maxMirrorReports is how many reports may wait for ZooKeeper or a source at a time. It is the capacity of res.mirrorSlots.
+// maxMirrorReports is how many reports may wait for ZooKeeper or a source at a time.
 const maxMirrorReports = 16
 
 // authorizeMirrorAdmin returns an error unless the sender may control mirrors. That needs strong rights, because a mirror uses
@@ -70,7 +61,7 @@ func mirrorTopicRights(res *describedResource) (reportAccess, error) {
 	if res.sender.Allows(acl.DescribeConfigs, acl.Topic, res.ResourceName) {
 		return grantOnlyReport, nil
 	}
-	if res.sender.AllowsCluster(acl.ClusterAction) { // the sender is a broker
+	if res.sender.AllowsCluster(acl.ClusterAction) {
 		return grantOnlyReport, nil
 	}
 	return useUsualCheck, nil
@@ -86,7 +77,7 @@ func mirrorTopicReport(res *describedResource) any {
 
 // leftoversRights allows only brokers to ask for leftoversReport.
 func leftoversRights(res *describedResource) (reportAccess, error) {
-	return grantOnlyReport, clusterError(res.sender, acl.ClusterAction) // the error is nil if the sender has this right
+	return grantOnlyReport, clusterError(res.sender, acl.ClusterAction)
 }
 
 // leftoversReport is a command that a mirror sends before it creates a topic. If a mirrored topic is deleted and created again, it
@@ -116,7 +107,7 @@ func mirrorBrokerReport(res *describedResource) (value any) {
 	if res.mirrors == nil {
 		return nil
 	}
-	if !res.mayGetLargeReport() { // the request must ask for nothing but this report
+	if !res.mayGetLargeReport() {
 		return nil
 	}
 	ctx, cancel := context.WithCancel(res.ctx)
@@ -124,7 +115,7 @@ func mirrorBrokerReport(res *describedResource) (value any) {
 	stop := context.AfterFunc(res.mirrors.Context(), cancel) // the work also ends when the mirrors stop
 	defer stop()
 	res.sender.Yield(func() {
-		if err := async.Acquire(res.ctx, res.mirrorSlots); err != nil { // the request has ended before a slot was free
+		if err := async.Acquire(res.ctx, res.mirrorSlots); err != nil {
 			return
 		}
 		defer func() { <-res.mirrorSlots }()

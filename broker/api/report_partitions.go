@@ -9,11 +9,9 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file computes reports on the partitions that this broker leads, which DescribeConfigs returns as read-only settings.
-// A result of nil means that there is no report. res is one resource of the request. It also has the parts of the broker, such as
-// res.tiering, which are nil if the broker lacks them.
+// This file has the reports on the partitions that this broker leads.
 
-// relayReport has the pending records of a relay topic, which holds records until the brokers pass them on to other topics.
+// relayReport has the pending records of a relay topic.
 func relayReport(res *describedResource) any {
 	if res.relay == nil {
 		return nil
@@ -29,7 +27,7 @@ func relayReport(res *describedResource) any {
 // controller needs the report before it adds partitions to the topic, and its principal might have no right to that topic.
 func relayReportRights(res *describedResource) (reportAccess, error) {
 	if len(res.ConfigNames) != 1 {
-		return useUsualCheck, nil // the request asks for more than this report
+		return useUsualCheck, nil
 	}
 	if res.sender.Allows(acl.DescribeConfigs, acl.Topic, res.ResourceName) {
 		return useUsualCheck, nil // the client has the usual right, and needs no exception
@@ -40,7 +38,7 @@ func relayReportRights(res *describedResource) (reportAccess, error) {
 	return useUsualCheck, nil
 }
 
-// tierReport says which records of a topic are local, which are in tiered storage, and how far the copies lag.
+// tierReport says which records of a topic are local, which are in tiered storage, and how far the uploads lag.
 func tierReport(res *describedResource) any {
 	if res.tiering == nil {
 		return nil

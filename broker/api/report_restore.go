@@ -7,8 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// A restore replaces ZooKeeper's data with a backup. A topic that does not match the backup then waits for the operator's decision.
-// DescribeConfigs returns the reports of this file as read-only settings. A result of nil means that there is no report.
+// This file has the reports of the review after a restore from a backup.
 
 // restoreReport has the problems in the whole cluster that wait for the operator's decision after a restore.
 func restoreReport(res *describedResource) any {
@@ -18,8 +17,8 @@ func restoreReport(res *describedResource) any {
 	return res.restoreProblems()
 }
 
-// restoredTopicReport says why a topic waits after a restore, and which of its queues (share groups) have no settings in the backup
-// (LostQueues). It leaves out the queues that the client is not allowed to describe.
+// restoredTopicReport says why a topic waits after a restore, and which of its queues have no settings in the backup (LostQueues).
+// It leaves out the queues that the client is not allowed to describe.
 func restoredTopicReport(res *describedResource) any {
 	if res.describeRestoredTopics == nil {
 		return nil

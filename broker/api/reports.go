@@ -19,10 +19,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 )
 
-// Gracchus reports its own state through DescribeConfigs, as if each report were a setting. This file lists all reports, and adds
-// them to the settings of a describedResource, which is one resource of a request. The files report_*.go compute them.
+// This file lists all reports, and adds them to the settings of a describedResource. The files report_*.go compute them.
 
-// reportAccess is the decision of a report's own authorization.
 type reportAccess int
 
 const (
@@ -48,7 +46,6 @@ type configReport struct {
 	value func(*describedResource) any
 }
 
-// clientsReportPrefix begins the names of the reports on clients.
 const clientsReportPrefix = report.Prefix + string(report.Clients) + "."
 
 // configReports has all reports, in the order of the response.
@@ -106,7 +103,7 @@ func (res *describedResource) settingsAndReports() ([]config.Entry, error) {
 			return c.appendTo(nil, res)
 		}
 	}
-	entries, err := res.settingEntries() // checks the usual right
+	entries, err := res.settingEntries()
 	if err != nil {
 		return nil, err
 	}

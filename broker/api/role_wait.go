@@ -9,9 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// A broker's "role" in a partition is that of leader or follower in some leader epoch. It gets its roles with the controller's
-// LeaderAndIsr request. After an election, a hint from the old leader can bring a client to the new leader before that request
-// arrives. The request follows soon, whereas a client that gets an error backs off for much longer. So the client's request waits.
+// After an election, a hint from the old leader can bring a client to the new leader before that request arrives. The request
+// follows soon, whereas a client that gets an error backs off for much longer. So the client's request waits.
 
 // maxRoleWait is the longest such wait for a consumer.
 const maxRoleWait = 300 * time.Millisecond
@@ -23,7 +22,6 @@ const maxProduceRoleWait = 50 * time.Millisecond
 // probably have old metadata, so no new role is on its way.
 const justMoved = 2 * time.Second
 
-// roleWait lets one request wait until this broker gets its new roles.
 type roleWait struct {
 	request     *server.Request
 	neededRight acl.Operation // the right that the request needs on its topics
@@ -41,7 +39,7 @@ func (w *roleWait) await(ctx context.Context, p *replica.Partition, epoch int32)
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, w.timeLeft)
 	defer cancel()
-	w.request.Yield(func() { p.AwaitEpoch(ctx, epoch) }) // Yield lets other requests use this one's handler slot meanwhile
+	w.request.Yield(func() { p.AwaitEpoch(ctx, epoch) })
 	w.timeLeft -= time.Since(began)
 }
 

@@ -10,16 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file has the table of requests. Besides the key, the versions (Min, Max) and the handler, a route can have:
-//
-//   - Rights: the ACL operations that the handler may check. The handler decides which of them a request needs.
-//   - MaxConcurrent: how many such requests are handled at once. The limit is h.maxComputing for handlers that mainly compute, and
-//     h.maxWaiting for handlers that often wait.
-//   - Waits: the handler mostly waits for ZooKeeper or other brokers, so its time does not count for the request quota.
-//   - Overlap: a request may be handled while the responses to earlier ones with the same key are outstanding.
-//   - Records: the responses have records, and count against the memory for fetch responses.
-//   - InterBroker: without an authorizer, only brokers may send the request.
-//   - AnyVersion: the handler also gets requests of unsupported versions.
+// This file has the table of requests. [server.Route] explains the fields. MaxConcurrent is h.maxComputing for handlers that
+// mainly compute, and h.maxWaiting for handlers that often wait.
 //
 // Most handlers are wrapped:
 //
@@ -44,7 +36,7 @@ func Routes(d Deps) ([]server.Route, error) {
 		d.Metrics.Add(sessions.WriteMetrics)
 	}
 	h := newHandlerSet(&d, sessions)
-	if d.AddBudgets != nil { // lets the broker monitor how much of their limits the handlers use
+	if d.AddBudgets != nil {
 		d.AddBudgets(sessions.Budgets)
 		d.AddBudgets(h.replicas.budgets)
 		d.AddBudgets(h.fetch.budgets)
@@ -70,7 +62,6 @@ func Routes(d Deps) ([]server.Route, error) {
 	return routes, nil
 }
 
-// recordRoutes returns the routes of the requests to produce and fetch records.
 func (h *handlerSet) recordRoutes() []server.Route {
 	return []server.Route{
 		{
@@ -119,7 +110,6 @@ func (h *handlerSet) recordRoutes() []server.Route {
 	}
 }
 
-// clusterRoutes returns the routes of the requests that describe the cluster.
 func (h *handlerSet) clusterRoutes() []server.Route {
 	return []server.Route{
 		{Key: protocol.ApiVersions, Min: 0, Max: maxApiVersions, AnyVersion: true, Handle: h.versions.handle},
@@ -144,7 +134,6 @@ func (h *handlerSet) clusterRoutes() []server.Route {
 	}
 }
 
-// saslRoutes returns the routes of the requests for authentication.
 func (h *handlerSet) saslRoutes() []server.Route {
 	return []server.Route{
 		{Key: protocol.SaslHandshake, Min: 0, Max: 1, Handle: decoded(saslHandshake)},
@@ -152,7 +141,6 @@ func (h *handlerSet) saslRoutes() []server.Route {
 	}
 }
 
-// groupRoutes returns the routes of the requests of classic, consumer and streams groups.
 func (h *handlerSet) groupRoutes() []server.Route {
 	return []server.Route{
 		{
@@ -241,7 +229,6 @@ func (h *handlerSet) groupRoutes() []server.Route {
 	}
 }
 
-// shareGroupRoutes returns the routes of the requests of share groups and of the share coordinator.
 func (h *handlerSet) shareGroupRoutes() []server.Route {
 	return []server.Route{
 		{
@@ -287,7 +274,6 @@ func (h *handlerSet) shareStateRoute(key protocol.APIKey, maxVersion int16) serv
 	}
 }
 
-// transactionRoutes returns the routes of the requests of transactions.
 func (h *handlerSet) transactionRoutes() []server.Route {
 	return []server.Route{
 		{
@@ -341,7 +327,6 @@ func (h *handlerSet) transactionRoutes() []server.Route {
 	}
 }
 
-// topicAdminRoutes returns the routes of the requests that administer topics and partitions.
 func (h *handlerSet) topicAdminRoutes() []server.Route {
 	return []server.Route{
 		{
@@ -385,7 +370,6 @@ func (h *handlerSet) topicAdminRoutes() []server.Route {
 	}
 }
 
-// configRoutes returns the routes of the requests for configurations and quotas.
 func (h *handlerSet) configRoutes() []server.Route {
 	return []server.Route{
 		{
@@ -434,7 +418,6 @@ func (h *handlerSet) configRoutes() []server.Route {
 	}
 }
 
-// credentialRoutes returns the routes of the requests for delegation tokens and SCRAM credentials.
 func (h *handlerSet) credentialRoutes() []server.Route {
 	return []server.Route{
 		{
@@ -468,7 +451,6 @@ func (h *handlerSet) credentialRoutes() []server.Route {
 	}
 }
 
-// brokerAdminRoutes returns the routes of the requests for log directories and features.
 func (h *handlerSet) brokerAdminRoutes() []server.Route {
 	return []server.Route{
 		{
@@ -498,7 +480,6 @@ func (h *handlerSet) kraftRoutes() []server.Route {
 	}
 }
 
-// aclRoutes returns the routes of the requests for ACLs.
 func (h *handlerSet) aclRoutes() []server.Route {
 	return []server.Route{
 		{
@@ -519,7 +500,6 @@ func (h *handlerSet) aclRoutes() []server.Route {
 	}
 }
 
-// interBrokerRoutes returns the routes of the requests between brokers and the controller.
 func (h *handlerSet) interBrokerRoutes() []server.Route {
 	return []server.Route{
 		{

@@ -62,10 +62,9 @@ func (h *securityHandlers) alterUserScramCredentials(
 			Iterations:     u.Iterations,
 		})
 	}
-	// The whole request is refused unless this broker is the controller and the sender may alter the cluster.
 	var refusal error
 	if _, active := h.controller.Active(); active {
-		refusal = clusterError(r, acl.Alter) // nil if the sender has that right
+		refusal = clusterError(r, acl.Alter)
 	} else {
 		refusal = kerr.NotController
 	}
@@ -76,7 +75,7 @@ func (h *securityHandlers) alterUserScramCredentials(
 	}
 	succeeded := func(result kmsg.AlterUserSCRAMCredentialsResponseResult) bool { return result.ErrorCode == 0 }
 	if slices.ContainsFunc(resp.Results, succeeded) {
-		h.catchUp(ctx) // waits until this broker has applied the changes, so that the client's next request sees them
+		h.catchUp(ctx)
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ type shareRecords struct {
 	view     *cluster.View
 	settings *config.Settings
 	codes    errorCodes
-	faults   *faults.List // nil unless tests may cause faults
+	faults   *faults.List
 }
 
 // handle decodes and checks a request, and passes it to package share. If the response is ready at once, handle sends it. Otherwise
@@ -62,7 +62,7 @@ func (h *shareRecords) handle(ctx context.Context, r *server.Request) error {
 	}
 	clientEntry := r.Client()         // this connection's entry in the report on clients
 	parsed.ReadObserver = clientEntry // package share calls its method NoteRead for each topic that the member fetches
-	if r.Restricted() {               // ACLs apply to the sender
+	if r.Restricted() {
 		parsed.MayRead = func(topic string) bool { return authorizeOne(r, acl.Read, acl.Topic, topic) }
 	}
 	if parsed.Fetch {

@@ -12,13 +12,9 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// shareGroupDescribe returns the members of share groups, with their assignments.
 func (h *shareGroupHandlers) shareGroupDescribe(
 	_ context.Context, r *server.Request, req *kmsg.ShareGroupDescribeRequest, resp *kmsg.ShareGroupDescribeResponse,
 ) error {
-	// describeEach calls the function for each group. It passes an error if it refuses the group, for example because the client
-	// is not allowed to describe it. It also adds up the returned sizes and enforces a limit, because a request that repeats a group
-	// id many times could otherwise cause a huge response.
 	describeEach(r, req.GroupIDs, func(id string, err error) (size int) {
 		out := kmsg.ShareGroupDescribeResponseGroup{GroupID: id, AuthorizedOperations: noOperations}
 		if err == nil {

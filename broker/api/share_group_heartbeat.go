@@ -12,7 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// shareGroupHeartbeat lets a member join, stay in or leave a share group (KIP-932).
 func (h *shareGroupHandlers) shareGroupHeartbeat(
 	ctx context.Context, r *server.Request, req *kmsg.ShareGroupHeartbeatRequest, resp *kmsg.ShareGroupHeartbeatResponse,
 ) error {
@@ -34,8 +33,7 @@ func (h *shareGroupHandlers) shareGroupHeartbeat(
 		ClientID:   r.Header.ClientID,
 		ClientHost: "/" + acl.Host(r.ClientHost), // as Java prints an address, which is what Kafka reports
 	}
-	// Wait for the coordinator's response. If the broker begins to stop first, resultIfStopping makes the client look for the
-	// new coordinator. err is set only if the connection has ended.
+	// If the broker begins to stop during the wait, resultIfStopping makes the client look for the new coordinator.
 	resultIfStopping := group.ShareHeartbeatResult{Err: kerr.NotCoordinator}
 	result, err := await(ctx, r, resultIfStopping, func(respond func(group.ShareHeartbeatResult)) { h.groups.Heartbeat(q, respond) })
 	if err != nil {

@@ -25,7 +25,7 @@ const recordLimitMode = 1
 // only as long as the request's body.
 type shareRequest struct {
 	share.Request
-	hasGroup bool // the group id is not null
+	hasGroup bool
 	mode     int8 // the field ShareAcquireMode
 }
 

@@ -13,11 +13,11 @@ import (
 // shareEncoder encodes the response to a ShareFetch or ShareAcknowledge request. All versions are flexible, which the
 // argument true tells package wire.
 type shareEncoder struct {
-	*shareRecords      // the handler of these requests
-	fetch         bool // the request is a ShareFetch
-	version       int16
-	listener      string
-	faultable     *faultable // nil unless the request may meet a fault
+	*shareRecords
+	fetch     bool
+	version   int16
+	listener  string
+	faultable *faultable // nil unless the request may meet a fault
 }
 
 // encode writes the response, which owns the records from then on.
@@ -31,7 +31,6 @@ func (e *shareEncoder) encode(response *server.Response, resp *share.Response) {
 	if e.fetch || e.version >= 2 { // ShareAcknowledge has this field from version 2 on
 		response.Buf = wire.AppendInt32(response.Buf, int32(resp.LockDuration.Milliseconds()))
 	}
-	// hints collects the endpoints of the new leaders that the partitions name. They go at the end of the response.
 	hints := hints{snapshot: e.view.Snapshot(), listener: e.listener}
 	e.appendTopics(response, resp.Results, &hints)
 	response.Buf = appendNodes(response.Buf, hints.nodes)
@@ -73,7 +72,7 @@ func (e *shareEncoder) appendPartitionOrError(response *server.Response, r *shar
 		r.Err = kerr.KafkaStorageError
 		r.Records = nil
 		r.Deliveries = nil
-		e.appendPartition(response, r, hints) // cannot fail without records
+		e.appendPartition(response, r, hints)
 	}
 }
 

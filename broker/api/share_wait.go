@@ -23,7 +23,6 @@ type shareWait struct {
 func respondWhenReady(r *server.Request, call *share.Call, encoder shareEncoder) {
 	r.ReleaseBody()
 	w := &shareWait{encoder: encoder, call: call, draining: r.Draining()}
-	// Keep the response's place in the connection's order. The server calls w.end if the client disconnects or the broker stops.
 	later := r.Delay(w.end)
 	w.later.Store(later)
 	// w.send runs when the call has its result, possibly in another connection's goroutine. Protect ensures that a panic there
@@ -47,13 +46,13 @@ func (w *shareWait) end() {
 // send sends the response, unless one was sent. It runs in the goroutine that ends the wait.
 func (w *shareWait) send(resp share.Response) {
 	later := w.later.Swap(nil)
-	if later == nil { // a response was sent already
+	if later == nil {
 		releaseShareResults(&resp)
 		return
 	}
-	if later.Context().Err() != nil { // the client has disconnected
+	if later.Context().Err() != nil {
 		releaseShareResults(&resp)
-		later.Drop() // gives up the response's place in the connection's order
+		later.Drop()
 		return
 	}
 	pause := countShareBytes(later.Quota(), &resp)

@@ -36,8 +36,8 @@ type stalledProducers struct {
 	view  *cluster.View
 	limit time.Duration // no transaction is open for longer
 	log   *slog.Logger
-	lines loglimit.Limit // limits the rate of log lines
-	seed  maphash.Seed   // the keys of the maps are hashes, because names can be long
+	lines loglimit.Limit
+	seed  maphash.Seed // the keys of the maps are hashes, because names can be long
 
 	mu      sync.Mutex
 	watches map[uint64]*stallWatch // by transactional id

@@ -10,7 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// stopReplica stops replicas on this broker, and deletes them if requested.
 func (h *fromController) stopReplica(
 	ctx context.Context, r *server.Request, req *kmsg.StopReplicaRequest, resp *kmsg.StopReplicaResponse,
 ) error {
@@ -39,9 +38,8 @@ func (h *fromController) stopReplica(
 func (h *fromController) applyStops(
 	ctx context.Context, r *server.Request, req *kmsg.StopReplicaRequest, changes []replica.StopChange,
 ) ([]error, error) {
-	h.lock() // the controller's requests are handled one at a time
+	h.lock()
 	defer h.unlock()
-	// admit refuses a sender without the right ClusterAction, and an outdated request.
 	if err := h.admit(r, req.ControllerEpoch, req.BrokerEpoch); err != nil {
 		return nil, err
 	}

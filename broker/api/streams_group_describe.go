@@ -19,8 +19,6 @@ import (
 func (h *streamsGroupHandlers) streamsGroupDescribe(
 	_ context.Context, r *server.Request, req *kmsg.StreamsGroupDescribeRequest, resp *kmsg.StreamsGroupDescribeResponse,
 ) error {
-	// describeEach calls the function for each group. refusal is set if the sender is not allowed to describe the group, or names
-	// it too often. The function returns the size of the description, with which describeEach limits the response.
 	describeEach(r, req.Groups, func(name string, refusal error) (size int) {
 		out := kmsg.StreamsGroupDescribeResponseGroup{Group: name, AuthorizedOperations: noOperations}
 		var d group.DescribedStreamsGroup
@@ -33,7 +31,7 @@ func (h *streamsGroupHandlers) streamsGroupDescribe(
 		default:
 			d, err = h.groups.DescribeStreamsGroup(name)
 		}
-		// The sender must also be allowed to describe all topics of the group. A nil result of Authorize allows all.
+		// The sender must also be allowed to describe all topics of the group.
 		if err == nil && r.Authorize(acl.Describe, acl.Topic, d.Topics...) != nil {
 			err = errHiddenTopics
 		}
@@ -55,7 +53,6 @@ func (h *streamsGroupHandlers) streamsGroupDescribe(
 	return nil
 }
 
-// streamsGroupSize returns the approximate size of a description in a response.
 func streamsGroupSize(d *group.DescribedStreamsGroup) (size int) {
 	const perMember, perEntry = 150, 16 // estimates of the bytes besides the strings
 	for i := range d.Topology.Subtopologies {

@@ -27,7 +27,7 @@ func (h *streamsGroupHandlers) streamsGroupHeartbeat(ctx context.Context, r *ser
 	}
 	var result group.StreamsHeartbeatResult
 	if refusal := h.checkHeartbeat(r, q, unsupported); refusal != nil {
-		result.Err = refusal // the member gets it in the response
+		result.Err = refusal
 	} else {
 		result, err = h.heartbeat(ctx, r, q)
 		if err != nil {
@@ -69,7 +69,7 @@ func (h *streamsGroupHandlers) heartbeat(
 // logUnsupported logs why a member gets UNSUPPORTED_VERSION. Kafka Streams replaces the message of that error by its own,
 // so only the broker's log can show the reason.
 func (h *streamsGroupHandlers) logUnsupported(group string) {
-	if !h.refusals.Allow() { // limits the rate of these log lines
+	if !h.refusals.Allow() {
 		return
 	}
 	// The error has two causes: this broker's settings turn streams groups off, or else the cluster lacks the feature.
@@ -112,7 +112,7 @@ func checkTopologyTopics(r *server.Request, names []string) error {
 	if invalid := lists.Filter(names, isInvalid); len(invalid) > 0 {
 		return apierror.New(kerr.StreamsInvalidTopology, "Topic names %.1000s are not valid topic names.", topology.Summarize(invalid))
 	}
-	if r.Authorize(acl.Describe, acl.Topic, names...) != nil { // nil means that all names are allowed
+	if r.Authorize(acl.Describe, acl.Topic, names...) != nil {
 		return kerr.TopicAuthorizationFailed
 	}
 	return nil

@@ -37,7 +37,7 @@ type internalTopicCreator struct {
 	topics Topics
 	audit  auditor
 	log    *slog.Logger
-	lines  loglimit.Limit // limits the rate of log lines
+	lines  loglimit.Limit
 
 	mu       sync.Mutex
 	attempts map[string]*creationAttempt // the last attempt of each group
@@ -127,7 +127,6 @@ func (c *internalTopicCreator) detail(group string, s topology.Status) string {
 	return s.Detail
 }
 
-// deniedTopics returns the names of the topics that the sender may not create.
 func deniedTopics(r *server.Request, missing []topology.Topic) (denied []string) {
 	if r.AllowsCluster(acl.Create) { // the right Create on the cluster covers all topics
 		return nil
@@ -144,7 +143,7 @@ func deniedTopics(r *server.Request, missing []topology.Topic) (denied []string)
 // createAll creates the topics, and returns the results of those that have failed. It does not wait for their leaders.
 func (c *internalTopicCreator) createAll(ctx context.Context, r *server.Request, missing []topology.Topic) []topics.CreateResult {
 	const brokerDefault = -1
-	// Create checks these further rights only for a relay topic, whose settings make the broker copy its records to other topics.
+	// Create checks these further rights only for a relay topic.
 	rights := relayRights(r)
 	setConfig := func(c topology.Config) topics.ConfigOp { return topics.ConfigOp{Name: c.Name, Value: &c.Value} }
 	requests := lists.Map(missing, func(t topology.Topic) topics.CreateRequest {
@@ -161,8 +160,7 @@ func (c *internalTopicCreator) createAll(ctx context.Context, r *server.Request,
 		leaderWait      = 0
 		validateOnly    = false
 	)
-	changes := r.Quota().Changes(refuseOverQuota) // counts the new partitions for the quota controller_mutation_rate
-	// Create waits for ZooKeeper. Yield keeps that time from counting for the client's request quota.
+	changes := r.Quota().Changes(refuseOverQuota)
 	r.Yield(func() { results = c.topics.Create(changes.Context(ctx), requests, leaderWait, validateOnly) })
 	c.audit.createdForStreams(r, requests, results)
 	return lists.Filter(results, func(result topics.CreateResult) bool { return hasFailed(result.Err) })

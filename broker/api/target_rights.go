@@ -16,10 +16,9 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// targetRights closes a way around the ACLs of relay topics. A relay topic copies its records to target topics. If a
-// target is deleted or refuses the copies, they go to the relay topic's failed topic instead. A user who may read only the
-// failed topic could therefore get the records by breaking a target. targetRights refuses such deletions and changes of
-// settings. Each request has its own targetRights. The "sender" is the user who has sent that request.
+// targetRights closes a way around the ACLs of relay topics. If a target is deleted or refuses the forwarded records, they go
+// to the relay topic's failed topic instead. A user who may read only the failed topic could therefore get the records by
+// breaking a target. targetRights refuses such deletions and changes of settings. Each request has its own targetRights.
 type targetRights struct {
 	r      *server.Request
 	topics Topics
@@ -43,7 +42,7 @@ func exposedRelays(ctx context.Context, r *server.Request, s *cluster.Snapshot, 
 	}
 	entries, err := t.Configs(ctx, names)
 	for _, e := range entries {
-		relay, _ := relayconfig.Parse(e.Values) // nil for an ordinary topic, and for invalid settings, with which a relay copies nothing
+		relay, _ := relayconfig.Parse(e.Values) // nil for an ordinary topic, and for invalid settings, with which a relay forwards nothing
 		if relay != nil && r.Allows(acl.Read, acl.Topic, relay.FailedTopic) {
 			exposed = append(exposed, relay)
 		}
@@ -51,7 +50,6 @@ func exposedRelays(ctx context.Context, r *server.Request, s *cluster.Snapshot, 
 	return exposed, err
 }
 
-// unreadableTopics returns the topics that the sender may not read.
 func unreadableTopics(r *server.Request, s *cluster.Snapshot) (all []*cluster.Topic) {
 	for t := range s.Topics() {
 		if !r.Allows(acl.Read, acl.Topic, t.Name) {
@@ -62,9 +60,8 @@ func unreadableTopics(r *server.Request, s *cluster.Snapshot) (all []*cluster.To
 }
 
 // mayRead reports whether the sender is allowed to read a topic. Such a sender gains nothing by breaking the topic, because it
-// can read the copies there anyway.
+// can read the forwarded records there anyway.
 func (t targetRights) mayRead(topic string) bool {
-	// A sender is not restricted if no ACLs apply to it, as without an authorizer.
 	return !t.r.Restricted() || t.r.Allows(acl.Read, acl.Topic, topic)
 }
 
@@ -83,19 +80,19 @@ func (t targetRights) checkNoLeak(topic string) error {
 		return nil
 	}
 	const allowed = false
-	t.r.Audit(allowed, acl.Read, acl.Topic, topic) // writes the refusal to the audit log
+	t.r.Audit(allowed, acl.Read, acl.Topic, topic)
 	return apierror.New(kerr.TopicAuthorizationFailed,
 		"Topic authorization failed: this change can send the copies for %s to the failed topic of "+
 			"their relay topic, so it needs READ on %[1]s or on that relay topic.", topic)
 }
 
 // checkChange is checkNoLeak for a change of a topic's settings. It checks only changes that can affect whether the topic
-// accepts copies.
+// accepts forwarded records.
 func (t targetRights) checkChange(ctx context.Context, c *resourceChange) error {
 	if t.mayRead(c.name) {
 		return nil
 	}
-	// A setting "steers" if it can change where records go, for example by making a target refuse copies.
+	// A setting "steers" if it can change where records go, for example by making a target refuse them.
 	var steers bool
 	if c.replaces {
 		// AlterConfigs replaces all settings. It names unchanged ones too, and deletes those that it omits. So compare the values.

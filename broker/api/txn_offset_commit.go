@@ -106,8 +106,8 @@ func (h *txnHandlers) verifyCommit(ctx context.Context, version int16, req *kmsg
 	if errors.Is(check.failed[tp], kerr.NetworkException) {
 		return kerr.CoordinatorLoadInProgress // the transaction coordinator has not answered; this error makes the client try again
 	}
-	knowsAbortable := version >= firstCommitVersionWithAbortable  // the client knows the error TRANSACTION_ABORTABLE
-	return translateVerifyError(check.failed[tp], knowsAbortable) // nil stays nil
+	knowsAbortable := version >= firstCommitVersionWithAbortable
+	return translateVerifyError(check.failed[tp], knowsAbortable)
 }
 
 // commitResults returns the result for each partition of the request. If refusal is not nil, every partition gets that
@@ -116,8 +116,6 @@ func (h *txnHandlers) commitResults(
 	version int16, req *kmsg.TxnOffsetCommitRequest, c *group.Commit, allowed server.Verdict, refusal error,
 ) []kmsg.TxnOffsetCommitResponseTopic {
 	topics := make([]kmsg.TxnOffsetCommitResponseTopic, len(req.Topics))
-	// c.Offsets has the results in the order of the request. outcomes.next returns them one by one, and gives an error to
-	// each partition that was left out of the commit.
 	outcomes := commitOutcomes{offsets: c.Offsets, refusal: refusal}
 	for i := range req.Topics {
 		t := &req.Topics[i]

@@ -115,7 +115,7 @@ func (c *txnCheck) finish(ctx context.Context, id string) {
 
 // askCoordinator returns the coordinator's answer for each partition of list.
 func (c *txnCheck) askCoordinator(ctx context.Context, id string, list []pendingCheck) []txn.Verified {
-	answers := make([]txn.Verified, len(list)) // the verifier sets the field Err of each
+	answers := make([]txn.Verified, len(list))
 	for i := range list {
 		answers[i].TopicPartition = list[i].tp
 	}

@@ -73,7 +73,7 @@ func (h *txnHandlers) writeMarkers(req *kmsg.WriteTxnMarkersRequest, w *markersW
 				at := next
 				next++
 				if writers > 1 && maphash.Comparable(markerSeed, tp)%uint64(writers) != uint64(writer) {
-					continue // another writer has this partition
+					continue
 				}
 				write := func() { h.writeMarker(tp, marker, func(err error) { w.complete(at, err) }) }
 				if h.replicas.Hangs(tp) { // its disk is known to hang, and must not hold up this writer's other partitions

@@ -24,7 +24,7 @@ func (h *groupHandlers) commitToZooKeeper(ctx context.Context, c *group.Commit) 
 			list = append(list, zkmeta.ConsumerOffset{TopicPartition: o.TopicPartition(), Offset: o.Offset})
 		}
 	}
-	h.zookeeper.SetConsumerOffsets(ctx, c.Group, list) // sets the Err of each element
+	h.zookeeper.SetConsumerOffsets(ctx, c.Group, list)
 	// Copy the results back. list has one element for each offset that passed the check, in the same order.
 	for i := range c.Offsets {
 		if o := &c.Offsets[i]; o.Err == nil {
@@ -44,7 +44,7 @@ func (h *groupHandlers) fetchFromZooKeeper(ctx context.Context, q *kmsg.OffsetFe
 			list = append(list, zkmeta.ConsumerOffset{TopicPartition: tp})
 		}
 	}
-	h.zookeeper.ConsumerOffsets(ctx, q.Group, list) // fills in each element
+	h.zookeeper.ConsumerOffsets(ctx, q.Group, list)
 	// Build a response with a blank entry for each requested partition, in the order of the request. Then fill in the entries of
 	// existing topics. list has their results in the same order, so each entry takes the first element off list.
 	const requireStable = false

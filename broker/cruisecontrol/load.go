@@ -88,7 +88,7 @@ type meter struct {
 	counters map[counter]float64
 }
 
-// report returns the Kafka records that tell Cruise Control the broker's present load. The function write supplies its metrics.
+// report returns the Kafka records that tell Cruise Control the broker's present load.
 func (m *meter) report(broker int32, now time.Time, write func(*metrics.Writer)) []*kgo.Record {
 	l := &load{
 		records:  records{broker: broker, now: now},

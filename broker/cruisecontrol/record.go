@@ -26,7 +26,6 @@ const (
 	ofPartition
 )
 
-// recordVersion is the version of the format of records.
 const recordVersion = 0
 
 // records collects the records with the metrics that one broker reports at one time.

@@ -14,7 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
-// Config says what a Reporter reports, and how.
 type Config struct {
 	BrokerID int32
 	Settings config.CruiseControl
@@ -23,7 +22,6 @@ type Config struct {
 	Logger   *slog.Logger
 }
 
-// ClientOptions returns the options of a Reporter's client.
 func ClientOptions() []kgo.Opt {
 	// Produce is limited to version 12. Later versions name topics by id, and kgo keeps the old id of a topic that was
 	// deleted and created again.
@@ -39,7 +37,6 @@ func ClientOptions() []kgo.Opt {
 	}
 }
 
-// Reporter sends a report at each interval until it is stopped.
 type Reporter struct {
 	cfg     Config
 	meter   meter // turns the broker's metrics into records; it computes rates from the counters of the last report
@@ -47,7 +44,6 @@ type Reporter struct {
 	running async.Group
 }
 
-// Start returns a Reporter that runs.
 func Start(cfg Config) *Reporter {
 	r := &Reporter{cfg: cfg}
 	r.running.Go(r.run)
@@ -84,7 +80,7 @@ func (r *Reporter) send(ctx context.Context, records []*kgo.Record) {
 	}
 	err := r.cfg.Client.ProduceSync(limited, records...).FirstErr()
 	switch {
-	case ctx.Err() != nil: // the Reporter is stopping, which is no failure to log
+	case ctx.Err() != nil:
 	case err != nil && !r.failed:
 		r.cfg.Logger.Warn("cannot send metrics to Cruise Control", "topic", r.cfg.Settings.Topic, "err", err)
 	case err == nil && r.failed:

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// topicTimeout is for one attempt to prepare the topic.
 const topicTimeout = 10 * time.Second
 
 // prepareTopic prepares the topic to which the broker writes its metrics for Cruise Control. It creates the topic, or adjusts an

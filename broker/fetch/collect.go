@@ -9,8 +9,8 @@ import (
 // enough, it waits, and reads again (collect_waiting.go). A waiting fetch keeps no records, so it drops its results first, and notes
 // their partitions as "postponed". At the end the fetch calls markResultsSent.
 type collector struct {
-	set    *partitionSet // the partitions of the fetch, with a queue of those that need a read
-	lookup lookup        // finds a partition on this broker
+	set    *partitionSet
+	lookup lookup
 	req    *Request
 	// isFullFetch is true if the response must have every partition of the set. An incremental response has only the partitions with
 	// records, errors or changed offsets.
@@ -122,7 +122,6 @@ func (c *collector) collectEach(indexes []uint32) {
 // partitions of its session, and each result takes about 700 bytes on the two brokers. The next fetch gets the rest at once.
 const maxFollowerResults = 4096
 
-// maxResults returns how many partitions the response may have.
 func (c *collector) maxResults() int {
 	if c.isFullFetch || !c.req.Reader.IsFollower() {
 		return math.MaxInt

@@ -7,12 +7,10 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// This file turns the read of one partition into a result of a fetch. The response to a full fetch has every partition. An
-// incremental response has only those with news.
+// This file turns the read of one partition into a result of a fetch.
 //
 // A fetch whose results have too few bytes waits for more, unless one of them sets c.mustRespondNow.
 
-// collectOne reads one partition, and adds the result if the response needs it.
 func (c *collector) collectOne(index uint32) {
 	e := &c.set.entries[index] // has what the client has asked for (e.data), and the offsets in the previous response
 	read, readErr := c.readAndWatch(index)

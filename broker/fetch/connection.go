@@ -8,8 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// connection is what one client connection keeps between full fetches, which name all their partitions. It is safe for
-// concurrent use.
+// connection is what one client connection keeps between full fetches. It is safe for concurrent use.
 type connection struct {
 	ctx       context.Context
 	workSlots workSlots // limits how many large sets are worked on at a time, over all connections

@@ -10,14 +10,14 @@ import "time"
 // client's next one. While the fetch waits, set.delayed points to the fetch. Only the goroutine that clears this field continues the
 // fetch, so no two goroutines do that at the same time.
 type Delayed struct {
-	collector collector // reads the partitions, and holds the results
+	collector collector
 	// buildResponse is called once, at the end of the fetch. It also releases the set, or its session.
 	buildResponse func(results []Result, throttleTime time.Duration) Response
 	deliver       func(Response)
 	resume        func() // continues the fetch
 	timer         *time.Timer
 	follower      *followerWaits // for a follower's fetch, the list of that broker's waiting fetches; nil if no list has this fetch
-	workSlots     workSlots      // limits how many fetches of clients with many partitions continue at a time
+	workSlots     workSlots
 	// waitsWithoutSet is true if there was no memory to keep the fetch's partitions, so that collector.set is empty. The fetch waits
 	// in the same way, but lightWaits watches the partitions for it, and calls End when one changes.
 	waitsWithoutSet bool

@@ -42,7 +42,6 @@ func (d *Delayed) run() {
 	}
 }
 
-// step is the next step of a delayed fetch.
 type step int
 
 const (

@@ -1,6 +1,14 @@
 // Package fetch serves Fetch requests: it keeps the fetch sessions, in which a client names only
 // the partitions that changed (KIP-227), reads the partitions, and waits for records.
 //
+// # Words
+//
+//   - A full fetch names all its partitions, and may open a session. Its response has all of them.
+//   - An incremental fetch belongs to a session. Its request and its response have only the partitions that have changed.
+//   - A set (partitionSet) holds the partitions of a fetch, with their offsets. It has a watch for each, which is a subscription
+//     to the partition's changes. Closing a set ends its watches.
+//   - A light wait is the wait of a fetch that has no memory for its set (light.go).
+//
 // # Cost
 //
 // A session keeps its partitions in an array, and a queue of those that have to be read: the
@@ -9,7 +17,7 @@
 // of 10,000 partitions without changes therefore costs as much as in one of ten. Partitions with
 // records go to the end of the queue, so that a byte limit starves none of them.
 //
-// The partitions of a fetch form its partitionSet, which watches them for new records. A session keeps its set between fetches.
+// A session keeps its set between fetches.
 // A fetch without a session reads all its partitions when it begins, and again for its response. Usually it names the same
 // partitions as the previous fetch on its connection, and then it reuses that fetch's set (see the type connection).
 // A fetch that gets its set from a session or from its connection takes no lock that all fetches share.

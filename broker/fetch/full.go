@@ -7,24 +7,24 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// fullFetch is a fetch that names all its partitions, unlike the incremental fetches of a session (KIP-227). Afterwards its
-// partition set becomes a session, stays with the connection as a spare for the next full fetch, or is closed.
+// fullFetch is the state of a full fetch. Afterwards its partition set becomes a session, stays with the connection as a spare for
+// the next full fetch, or is closed.
 //
 // Manager.full reads the partitions, and calls prepareWait if they have too little. With or without a wait, the fetch ends in
 // Delayed.conclude, which applies the client's quota and calls finish. A fetch that waits tries to open its session before the wait,
 // so that the session's memory covers the set. Otherwise finish opens it.
 type fullFetch struct {
-	Delayed    // has the collector, which reads the partitions
+	Delayed
 	m          *Manager
 	connection *connection
 	session    *session // nil unless the fetch has opened one
 }
 
-// full serves a request that names all its partitions. It returns the response, or a Delayed if the fetch must wait.
+// full serves a full fetch. It returns the response, or a Delayed if the fetch must wait.
 func (m *Manager) full(ctx context.Context, req *Request) (Response, *Delayed) {
 	f := &fullFetch{m: m, connection: m.connectionOf(ctx)}
 	set, wasSpare := f.setFor(req)
-	set.recordTopics(req) // for the report of which client reads which topics
+	set.recordTopics(req)
 	budgets := m.budgetsOf(req)
 	// Watching partitions for new records is costly, and pays off only if later fetches use the set again. Otherwise the set
 	// begins to watch only when the fetch has to wait.
@@ -111,7 +111,7 @@ func (f *fullFetch) finish(results []Result, throttleTime time.Duration) Respons
 	resp := Response{Results: results, Throttled: throttleTime}
 	active := hasRecords(results)
 	if throttleTime == 0 {
-		f.openSession(active) // does nothing if the fetch has opened one before its wait
+		f.openSession(active)
 	}
 	switch {
 	case f.session == nil:

@@ -11,9 +11,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// A fetch that finds no records usually waits with its partitionSet, which has an offset and a watch for each partition. A watch is a
-// subscription to the partition's changes. Without memory for the set, the fetch does a light wait: it forgets its offsets, and uses
-// the watches of a table that all such fetches share. The table has them in blocks of 64, so the fetch keeps one bit for each.
+// A fetch that finds no records usually waits with its partitionSet, which has an offset and a watch for each partition. Without
+// memory for the set, the fetch does a light wait: it forgets its offsets, and uses the watches of a table that all such fetches
+// share. The table has them in blocks of 64, so the fetch keeps one bit for each.
 //
 // When a partition changes or the time is up, the fetch gets a response without records. The client's next fetch finds the new
 // records, so they arrive one round trip later.
@@ -47,7 +47,7 @@ func (l *lightWaits) begin(c *collector) (d *Delayed, mustWait bool) {
 	if c.req.Reader.IsFollower() {
 		source = &l.followers
 	}
-	table := source.enter() // the current table, which this fetch uses until table.leave
+	table := source.enter()
 	var watches setWatches = table.watchesOf(c.set)
 	w := &lightWait{
 		memory:   &l.memory,
@@ -160,7 +160,6 @@ func downloadErrorsOf(c *collector, watches setWatches) (errs map[*sharedWatch]e
 	return errs
 }
 
-// blocksOf groups watches by their blocks.
 func blocksOf(watches setWatches) []blockBits {
 	byBlock := map[*watchBlock]uint64{}
 	for _, w := range watches {

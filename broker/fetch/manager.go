@@ -14,12 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// A "full" fetch names all its partitions, and may open a session. An "incremental" fetch belongs to a session, and names only the
-// partitions that have changed.
-//
-// A "set" (partitionSet) holds the partitions of a fetch, with their offsets, and watches them for new records. A session keeps its set
-// between fetches. Closing a set ends its watches.
-
 // Special session epochs (KIP-227).
 const (
 	InitialEpoch = 0  // create a session
@@ -29,15 +23,13 @@ const (
 // AnySessions, as Config.ClientSessions, allows as many sessions as fit into their memory.
 const AnySessions = math.MaxInt
 
-// Config has the limits of a Manager.
 type Config struct {
 	ClientSessions       int   // how many sessions clients may have
 	ClientSessionBytes   int64 // the memory for all sessions of clients
 	FollowerSessionBytes int64 // the memory for all sessions of followers
 	// WaitingBytes is the memory for the partition sets of fetches without a session. Clients and followers each have this much.
 	WaitingBytes int64
-	// LightWaitBytes is the memory for "light waits". When WaitingBytes is used up, a fetch gives up its set while it waits,
-	// and keeps only one bit for each partition.
+	// LightWaitBytes is the memory for light waits, which begin when WaitingBytes is used up.
 	LightWaitBytes int64
 	// WorkSlots is the number of work slots. A goroutine needs one to build the large response of a fetch that has waited, or to close
 	// a client's large set.
@@ -47,13 +39,13 @@ type Config struct {
 // Manager serves fetches and keeps their sessions, like Kafka's FetchManager. It is safe for concurrent use, and
 // needs no stop.
 type Manager struct {
-	lookup          lookup // finds the replica of a partition
+	lookup          lookup
 	clientBudgets   readerBudgets
 	followerBudgets readerBudgets
 	sessions        sessions // finds the sessions of both clients and followers
 	connections     sync.Map // of *connection, by its context: what a connection keeps between full fetches
 	lightWaits      lightWaits
-	workSlots       workSlots // a semaphore with Config.WorkSlots slots
+	workSlots       workSlots
 	// waitingFollowers has the waiting fetches of followers. It ends such a wait early when this broker begins to lead more of that
 	// follower's partitions, so that the follower can ask for them. It is nil only in tests.
 	waitingFollowers *delayedFollowers
@@ -66,7 +58,6 @@ type readerBudgets struct {
 	waiting  budget.Memory // for the sets of fetches without a session
 }
 
-// New returns a Manager for the partitions of this broker.
 func New(cfg Config, replicas *replica.Replicas) (*Manager, error) {
 	if replicas == nil {
 		return nil, errors.New("fetch: replicas are required")
@@ -143,13 +134,12 @@ func (m *Manager) incremental(ctx context.Context, req *Request) (Response, *Del
 		s.abort()
 		return Response{Err: kerr.FetchSessionIDNotFound}, nil
 	}
-	s.set.recordTopics(req) // for the broker's report of which client reads which topics
+	s.set.recordTopics(req)
 	d := &Delayed{collector: collector{set: s.set, lookup: m.lookup, req: req}}
 	d.buildResponse = func(results []Result, throttled time.Duration) Response {
 		s.release(hasRecords(results))
 		return Response{SessionID: req.SessionID, Results: results, Throttled: throttled}
 	}
-	// The collector reads the partitions. The fetch is done if there are enough bytes, or if the request does not wait.
 	if done := d.collector.run(); done {
 		return d.conclude(), nil
 	}

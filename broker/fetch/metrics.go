@@ -5,7 +5,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
-// WriteMetrics writes the metrics of the fetch sessions.
 func (m *Manager) WriteMetrics(w *metrics.Writer) {
 	sessions, partitions := m.Count()
 	w.Gauge("kafka_server_fetchsessioncache_numincrementalfetchsessions", "Fetch sessions.", int64(sessions))
@@ -22,7 +21,6 @@ func (m *Manager) Budgets() []budget.Usage {
 		// The memory of fetches that wait without a session.
 		m.clientBudgets.waiting.Usage("client_waiting_fetches"),
 		m.followerBudgets.waiting.Usage("follower_waiting_fetches"),
-		// When that is used up, a fetch waits in a cheaper, "light" way, with only a bit for each partition.
 		m.lightWaits.memory.Usage("light_fetch_waits"),
 		// The goroutines that may build large responses at a time.
 		m.workSlots.Usage("large_fetch_responses"),

@@ -24,7 +24,6 @@ type partition interface {
 // known.
 type lookup func(k Key, byID bool) (topic string, p partition, err error)
 
-// lookupIn finds the partitions that this broker hosts.
 func lookupIn(replicas *replica.Replicas) lookup {
 	return func(k Key, byID bool) (string, partition, error) {
 		if byID {
