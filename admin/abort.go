@@ -59,7 +59,7 @@ func FenceProducer(ctx context.Context, cl kmsg.Requestor, t diagnose.Transactio
 		}
 		// The coordinator responds with ConcurrentTransactions until it has finished the abort.
 		if !errors.Is(err, kerr.ConcurrentTransactions) {
-			return explain.For(err, "", "%s", TransactionName(t)) // nil if err is nil
+			return explain.For(err, "", "%s", TransactionName(t))
 		}
 		if async.Sleep(ctx, 100*time.Millisecond) != nil {
 			return fmt.Errorf("the coordinator is still ending %s: its partitions need a leader and enough in-sync replicas",

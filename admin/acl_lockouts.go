@@ -12,17 +12,14 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file finds the changes of ACLs that lock out the brokers, or the author: the user who makes the change. It compares r.before
-// and r.after, two snapshots of the ACLs. r.present lists the ACLs that exist now, and r.added the new ones.
+// This file finds the changes of ACLs that lock out the brokers or the author. It compares r.before and r.after, two snapshots of
+// the ACLs. r.present lists the ACLs that exist now, and r.added the new ones.
 //
 // It checks two sets of principals:
 //
 //   - Clients: those that the brokers have reported, in r.Author and r.Brokers. Each broker is a client of the other brokers.
 //   - ACL holders: all that an ACL on the cluster names. They may include a broker or an author that was not reported.
-//
-// A resource is open to everybody if it has no ACL, and allow.everyone.if.no.acl.found is true.
 
-// reviewLockouts checks the permissions that the brokers and the administrators need.
 func (r *aclReviewer) reviewLockouts() {
 	losingBrokers := r.clientsLosing(r.Brokers.clients(), acl.TheCluster, acl.ClusterAction)
 	r.reviewBrokers(losingBrokers)
@@ -55,7 +52,6 @@ func (b BrokerLogins) clients() (all []accessstatus.Client) {
 	return all
 }
 
-// reviewBrokers warns of the brokers that lose ClusterAction.
 func (r *aclReviewer) reviewBrokers(losers []accessstatus.Client) {
 	if len(losers) == 0 {
 		return
@@ -131,7 +127,6 @@ func (r *aclReviewer) warnOfUnknownPrincipals() {
 	}
 }
 
-// hasClusterAction reports whether one of the ACLs gives this permission for ClusterAction on the cluster.
 func hasClusterAction(acls []ACL, permission acl.Permission) bool {
 	return slices.ContainsFunc(acls, func(a ACL) bool {
 		b := a.Binding()
@@ -213,7 +208,6 @@ func allowed(s *acl.Snapshot, c accessstatus.Client, resource acl.Pattern) acl.O
 	return s.Subject(principalOf(c.Principal), c.Host).Allowed(resource.Type, resource.Name)
 }
 
-// quotedPrincipals returns the principals of some clients as warnings show them, sorted and without duplicates.
 func quotedPrincipals(clients []accessstatus.Client) []string {
 	var names []string
 	for _, c := range clients {

@@ -80,18 +80,15 @@ func missingOperations(acls []ACL) (errs []error) {
 	return errs
 }
 
-// hasOperation reports whether the operation of an ACL exists on its type of resource.
 func hasOperation(b acl.Binding) bool {
 	return b.Operation == acl.All || existsOn(b.Type, acl.SetOf(b.Operation))
 }
 
-// existsOn reports whether a type of resource has all operations of a set.
 func existsOn(t acl.ResourceType, set acl.Operations) bool {
 	supportedByType := set.List(t) // List leaves out the operations that t lacks
 	return acl.SetOf(supportedByType...) == set
 }
 
-// errNoSuchOperations says that a type of resource lacks some operations, and what their author probably wants.
 func errNoSuchOperations(t acl.ResourceType, operations []acl.Operation) error {
 	set := acl.SetOf(operations...)
 	var advice string

@@ -19,8 +19,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file reviews a change of ACLs before it is made, and warns of effects that its author, the user who makes it, may not
-// expect. The worst is a lock-out: the brokers or the author lose a right on the cluster that they need.
+// This file reviews a change of ACLs before it is made, and warns of effects that its author may not expect. The worst is a
+// lock-out.
 
 // ACLChange adds and removes ACLs.
 type ACLChange struct {
@@ -89,7 +89,6 @@ func ReviewACLs(ctx context.Context, client *kgo.Client, source kmsg.Requestor, 
 	return review
 }
 
-// concernsBrokers reports whether the change is about a resource that the brokers need.
 func (c ACLChange) concernsBrokers() bool {
 	concerns := func(a ACL) bool {
 		p := a.Binding().Pattern
@@ -113,7 +112,7 @@ func covers(p, resource acl.Pattern) bool {
 // awaitSameClusterACLs waits briefly until all brokers that respond have the same ACLs on the cluster resource. A broker that
 // has not yet applied a script's previous command could show a lock-out that does not exist, or hide a real one.
 func awaitSameClusterACLs(ctx context.Context, client *kgo.Client, source kmsg.Requestor) {
-	ctx, cancel := WarningContext(ctx) // a short timeout, because these requests only serve a warning
+	ctx, cancel := WarningContext(ctx)
 	defer cancel()
 	metadata, err := Brokers(ctx, source)
 	if err != nil {
@@ -169,7 +168,6 @@ func aclsAround(ctx context.Context, from kmsg.Requestor, acls []ACL) ([]ACL, er
 	return FindACLs(ctx, from, filters)
 }
 
-// applyingTo returns the filter for the ACLs that apply to the name of a pattern.
 func applyingTo(p acl.Pattern) ACLFilter {
 	return ACLFilter{
 		ResourceType:        kmsg.ACLResourceType(p.Type),

@@ -84,7 +84,6 @@ func (r *aclReviewer) warn(format string, args ...any) {
 	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
 }
 
-// maxWarningNames limits the names in a warning.
 const maxWarningNames = 5
 
 // warnIfAny adds a warning whose format has one %s for the names. It does nothing if there are no names.
@@ -99,7 +98,7 @@ func (r *aclReviewer) warnIfAny(format string, names []string) {
 func (r *aclReviewer) warnOfFirstAndLast() {
 	var closed, opened []string
 	for _, a := range r.added {
-		if p := a.Binding().Pattern; r.before.IsOpen(p) { // open: everybody has access, because no ACL applies
+		if p := a.Binding().Pattern; r.before.IsOpen(p) {
 			closed = append(closed, a.Resource())
 		}
 	}
@@ -157,5 +156,5 @@ func (r *aclReviewer) newlyAllowed() (descriptions []string) {
 // is All, any one operation is enough.
 func allowsSome(subject acl.Subject, b acl.Binding) bool {
 	granted := subject.GrantedOn(b.Pattern) & acl.SetOf(b.Operation)
-	return len(granted.List(b.Type)) > 0 // List leaves out the operations that mean nothing for this type of resource
+	return len(granted.List(b.Type)) > 0
 }

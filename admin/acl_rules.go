@@ -12,8 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file finds ACLs that brokers would store, but that cannot have the effect that their author wants. a.Binding() is an ACL
-// with parsed fields, in which Name, Type and Kind (literal or prefixed) describe the resource. acl.Any is "*".
+// This file finds ACLs that brokers would store, but that cannot have the effect that their author wants.
 
 // CheckPrincipal returns an error unless the text has a type and a name, as in User:alice.
 func CheckPrincipal(principal string) error {
@@ -82,7 +81,6 @@ func (a ACL) hostMistake() error {
 	return nil
 }
 
-// matchesSomeTopic reports whether any valid topic name matches a pattern.
 func matchesSomeTopic(p acl.Pattern) bool {
 	if p.IsWildcard() || protocol.ValidateTopicName(p.Name) == nil {
 		return true
@@ -108,7 +106,7 @@ func (a ACL) doubt() string {
 	case b.Type == acl.User && b.Kind == acl.Literal && !b.IsWildcard() && !strings.HasPrefix(b.Name, security.UserType+":"):
 		// A resource of the type User is the owner of delegation tokens, and its name must be a whole principal.
 		return fmt.Sprintf("the resource %q matches no owner of tokens; write User:%s", b.Name, b.Name)
-	case address.IsUnspecified(): // 0.0.0.0 or ::
+	case address.IsUnspecified():
 		return fmt.Sprintf("the host %q matches no client; write * for all", a.Host)
 	case written != written.Masked():
 		return fmt.Sprintf("the host %s stands for the whole network %s; for one address, write %s",

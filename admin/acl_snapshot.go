@@ -9,10 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// Binding converts the ACL to the type that the brokers' authorizer (package acl) uses.
+// Binding converts the ACL to the type that the brokers' authorizer uses.
 func (a ACL) Binding() acl.Binding {
-	// The exported fields of a are texts, such as "READ". a.exact has the same values as the protocol's numbers, which package
-	// acl uses too.
 	return acl.Binding{
 		Pattern: acl.Pattern{
 			Type: acl.ResourceType(a.exact.ResourceType),

@@ -168,7 +168,7 @@ func CreateACLs(ctx context.Context, cl kmsg.Requestor, acls []ACL) error {
 	if err != nil {
 		return err
 	}
-	// The results are in the order of acls. explain.Code returns nil for a result without an error.
+	// The results are in the order of acls.
 	var errs []error
 	for i, r := range resp.Results[:min(len(resp.Results), len(acls))] {
 		errs = append(errs, explain.Code(r.ErrorCode, r.ErrorMessage, "ACL for %s on %s %s",

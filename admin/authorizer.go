@@ -18,8 +18,8 @@ import (
 // AllowEveryone is the setting that opens the resources without an ACL.
 const AllowEveryone = "allow.everyone.if.no.acl.found"
 
-// Authorizer has what the review of an ACL change needs besides the ACLs: the authorizer's settings, and the principals of the
-// user and of the brokers. The review runs before the change, and warns if it would, for example, lock the user or the brokers out.
+// Authorizer has what the review of an ACL change needs besides the ACLs: the authorizer's settings, and the principals of the user
+// and of the brokers.
 type Authorizer struct {
 	// HasPolicyAndAuthor is true if a broker has reported these two. Kafka and earlier releases of Gracchus do not report them.
 	// Policy is then a guess: it has no super users, and its AllowUnlisted is the result of MayAllowEveryone.
@@ -48,7 +48,7 @@ func ReadAuthorizer(ctx context.Context, client *kgo.Client, from kmsg.Requestor
 
 // ReadPolicy asks a broker for the settings of its authorizer, and who the client is. It needs DescribeConfigs or Alter on the cluster.
 func ReadPolicy(ctx context.Context, from kmsg.Requestor) (Authorizer, error) {
-	ctx, cancel := WarningContext(ctx) // a short timeout, because the result only serves warnings
+	ctx, cancel := WarningContext(ctx)
 	defer cancel()
 	const anyBroker = ""
 	reports := configreport.Ask[accessstatus.Policy](ctx, from.Request, kmsg.ConfigResourceTypeBroker, accessstatus.PolicyName, anyBroker)

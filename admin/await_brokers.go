@@ -102,7 +102,6 @@ func (c BrokerCheck) Await(ctx context.Context, client *kgo.Client, ids, skipped
 	return last
 }
 
-// brokerWait is the state of [BrokerCheck.Await].
 type brokerWait struct {
 	check     BrokerCheck
 	client    *kgo.Client

@@ -68,7 +68,7 @@ func alterIncrementally(ctx context.Context, cl kmsg.Requestor, changes []Config
 	results := map[Resource]error{}
 	for _, r := range resp.Resources {
 		resource := Resource{r.ResourceType, r.ResourceName}
-		results[resource] = explain.Code(r.ErrorCode, r.ErrorMessage, "%s", resource) // nil for the code 0
+		results[resource] = explain.Code(r.ErrorCode, r.ErrorMessage, "%s", resource)
 	}
 	errs := make([]error, len(changes))
 	for i, c := range changes {

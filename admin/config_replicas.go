@@ -63,7 +63,6 @@ func brokersWithReplicaOf(t kmsg.MetadataResponseTopic) map[int32]bool {
 	return ids
 }
 
-// topicSettingsResponse is the result of asking one broker for the settings of topics.
 type topicSettingsResponse struct {
 	byTopic map[string]ConfigValues
 	err     error

@@ -65,9 +65,8 @@ func (c ConfigChange) topicRisks(name string, s ConfigState) []string {
 	values := changedValues{c, s.Values}
 	before := values.Before(name)
 	after := values.After(name)
-	// The brokers copy the records of a relay topic to other topics. Each "route", a setting, selects the records for one target.
 	if target, isRoute := strings.CutPrefix(name, relayconfig.RoutePrefix); isRoute {
-		// Only changing or deleting an existing route can take a target away from records that are not copied yet.
+		// Only changing or deleting an existing route can take a target away from records that are not forwarded yet.
 		isNewRoute := !s.Values[name].IsOwn(c.Resource)
 		keepsValue := slices.Contains(c.Set, Property{name, s.Values.Text(name)})
 		if isNewRoute || keepsValue {
@@ -86,7 +85,7 @@ func (c ConfigChange) topicRisks(name string, s ConfigState) []string {
 			return sentence("with a lower %s, topic %s sooner deletes the records that are beyond its retention, "+
 				"or that compaction may remove", name, topic)
 		}
-	case groupconfig.TopicEnable: // lets queues (share groups) write their failed records, the dead letters, to the topic
+	case groupconfig.TopicEnable:
 		if before == "true" && after != "true" {
 			return sentence("topic %s stops taking dead letters; the failed jobs of a queue that writes them there wait, "+
 				"and can hold it up", topic)
@@ -136,12 +135,10 @@ func (c ConfigChange) BeyondRetention(s ConfigState, now time.Time) *Trim {
 	return &Trim{Topic: c.Resource.Name, At: new(time.UnixMilli(now.UnixMilli() - ms))}
 }
 
-// isLower reports whether both values are numbers, and the first is below the second.
 func isLower(value, other string) bool {
 	a, errA := strconv.ParseInt(value, 10, 64)
 	b, errB := strconv.ParseInt(other, 10, 64)
 	return errA == nil && errB == nil && a < b
 }
 
-// sentence returns a list with one warning.
 func sentence(format string, args ...any) []string { return []string{fmt.Sprintf(format, args...)} }

@@ -118,7 +118,6 @@ func TopicLosses(ctx context.Context, client *kgo.Client, changes []ConfigChange
 	return reviews, nil
 }
 
-// topicStates returns the state of each changed topic.
 func topicStates(ctx context.Context, client *kgo.Client, changes []ConfigChange) (map[string]ConfigState, error) {
 	var names []string
 	for _, c := range changes {

@@ -11,9 +11,9 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
 )
 
-// UselessDeletions returns warnings, by name, about the settings in c.Remove that are unset already. It changes nothing. A setting is unset
-// if the resource (such as a topic) has no value of its own. Brokers accept such a deletion silently, so a misspelt name would go
-// unnoticed. s has the resource's present settings. Log levels are not checked.
+// UselessDeletions returns warnings, by name, about the settings in c.Remove that are unset already. It changes nothing. A setting is
+// unset if the resource has no value of its own. Brokers accept such a deletion silently, so a misspelt name would go unnoticed. s has
+// the resource's present settings. Log levels are not checked.
 func (c ConfigChange) UselessDeletions(s ConfigState) map[string]string {
 	if s.Err != nil || s.Values == nil { // the present settings are unknown
 		return nil

@@ -74,7 +74,7 @@ func describeWithDefaults(
 ) (map[string]ConfigValues, error) {
 	const perRequest = 500 // within the 2,000 groups that a Gracchus broker describes in one request
 	all := make(map[string]ConfigValues, len(names))
-	shared := sharedValues{} // stores equal configurations only once
+	shared := sharedValues{}
 	for batch := range progress.Chunks(ctx, "reading settings", names, perRequest) {
 		req := kmsg.DescribeConfigsRequest{IncludeSynonyms: true}
 		err := eachConfig(ctx, from, req, kind, batch, func(resource string, values configList) {

@@ -12,8 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/explain"
 )
 
-// This file changes the settings of one Resource, such as a topic. [AlterAll] does that for several resources at once.
-
 // Property is a name with a new value.
 type Property struct{ Name, Value string }
 

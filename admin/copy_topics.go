@@ -13,9 +13,9 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// DescribeDurability describes topics that get copies of records, such as dead letter topics, and the sources of
-// those records. Callers use it to check that the copies are as safe as the originals. found has the number of replicas and the
-// durability settings of each named topic, as far as the user may see them. missing is true for the topics that do not exist.
+// DescribeDurability describes topics that get dead letters or forwarded records, and the sources of those records. Callers use
+// it to check that the records are as safe there as in their sources. found has the number of replicas and the durability
+// settings of each named topic, as far as the user may see them. missing is true for the topics that do not exist.
 func DescribeDurability(
 	ctx context.Context, from kmsg.Requestor, names []string,
 ) (found map[string]copytopic.Topic, missing map[string]bool, err error) {
@@ -48,8 +48,8 @@ func DescribeDurability(
 	return found, missing, nil
 }
 
-// AddLetterSafety sets DeadLetterTopicLacks in each queue (share group) whose dead letter topic is less durable than the topics
-// that the queue reads. It sets nothing if the brokers do not respond within the time patience.
+// AddLetterSafety sets DeadLetterTopicLacks in each queue whose dead letter topic is less durable than the topics that the
+// queue reads. It sets nothing if the brokers do not respond within the time patience.
 func AddLetterSafety(ctx context.Context, from kmsg.Requestor, queues []diagnose.Queue, patience time.Duration) {
 	var names []string
 	for i := range queues {

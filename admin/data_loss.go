@@ -45,7 +45,6 @@ func (c ConfigChange) findLosses(s ConfigState) (losses, doubts map[string]strin
 	return f.losses, f.doubts
 }
 
-// lossFinder collects the results of findLosses, by the name of the setting.
 type lossFinder struct {
 	change         ConfigChange
 	losses, doubts map[string]string

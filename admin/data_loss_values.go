@@ -28,7 +28,6 @@ func (c ConfigChange) lossesWith(present ConfigValues) map[string]string {
 	return losses
 }
 
-// addMirrorNotes adds the changed notes of mirrors that can delete records.
 func (c changedValues) addMirrorNotes(losses map[string]string) {
 	add := func(name string, isRemoved bool) {
 		effect := dataloss.OfMirrorNote(name, isRemoved)

@@ -15,8 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
-// A share group can copy the records that it gives up to a dead letter topic. These copies are the "letters". A "resend" is a run of
-// the command that sends letters back to their original topics. This file finds the letters that have not been resent yet.
+// This file finds the dead letters that have not been resent yet.
 
 // PositionGroup returns the name of the consumer group that tracks the resending of a share group's dead letters. Its
 // committed offsets are the positions in the dead letter topic up to which letters were resent. The name is also the

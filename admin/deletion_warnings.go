@@ -19,11 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
-// This file warns the user before a command deletes topics or records that something else still needs:
-//
-//   - A "queue" is a share group. If it has a dead letter topic, it copies failed records there. The operator can send these
-//     copies, the "letters", back for another try.
-//   - A "relay topic" holds "pending" records, which the brokers later pass on to the topics that its settings name.
+// This file warns the user before a command deletes topics or records that something else still needs.
 //
 // A warning is only a help. If a request for it fails or times out, the warning is left out, and no error is returned.
 
@@ -33,7 +29,7 @@ const WarningPatience = 2 * time.Second
 // WarningContext returns a context for requests that only serve a warning. It gets at most a third of the time that ctx has
 // left, so that the command can still do its real work.
 func WarningContext(ctx context.Context) (context.Context, context.CancelFunc) {
-	patience := 4 * WarningPatience // enough for several steps
+	patience := 4 * WarningPatience
 	if deadline, ok := ctx.Deadline(); ok {
 		patience = min(patience, time.Until(deadline)/3)
 	}
@@ -51,7 +47,6 @@ func CheckDeletion(ctx context.Context, q TopicQuery, topics []string) (warnings
 		streamsDeletionWarnings(ctx, q.Client, topics), downBrokerWarnings(q.Metadata, topics)), nil
 }
 
-// downBrokerWarnings returns one warning for all deleted topics that have replicas on brokers that are down.
 func downBrokerWarnings(metadata *kmsg.MetadataResponse, deleted []string) []string {
 	running := BrokerIDs(metadata)
 	var topics []string
@@ -93,7 +88,7 @@ func protectTierMetadata(ctx context.Context, q TopicQuery, deleted []string) er
 		return fmt.Errorf("topic %s belongs to the brokers, which cannot find remote records without it; "+
 			"delete all tiered topics first, such as %s", remoteconfig.MetadataTopicName, tiered[0].Name)
 	}
-	// If the search has failed, a tiered topic may exist, so refuse too. explain.For returns nil if err is nil.
+	// If the search has failed, a tiered topic may exist, so refuse too.
 	return explain.For(err, "", "the topics that may need %s", remoteconfig.MetadataTopicName)
 }
 
@@ -150,7 +145,6 @@ func waitingRelayWarnings(ctx context.Context, cl *kgo.Client, deleted []string)
 	return warnings
 }
 
-// queueWarnings says what the deletion of topics means for the queues that the user may see.
 func queueWarnings(ctx context.Context, cl *kgo.Client, deleted []string) (warnings []string) {
 	ctx, cancel := WarningContext(ctx)
 	defer cancel()

@@ -12,7 +12,7 @@ import (
 // EligibleLeaders asks for the eligible leader replicas of topics. If a request fails, as it does with older brokers, it returns
 // what it has so far.
 func EligibleLeaders(ctx context.Context, from kmsg.Requestor, topics []string) map[protocol.TopicPartition][]int32 {
-	ctx, cancel := WarningContext(ctx) // a short timeout, because the command can do without this information
+	ctx, cancel := WarningContext(ctx)
 	defer cancel()
 	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 	for _, name := range topics {

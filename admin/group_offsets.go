@@ -8,8 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/explain"
 )
 
-// GroupOffsets returns the committed offsets of a consumer group, or the start offsets of a share group (a "queue"). A start
-// offset is −1 before the first fetch. Deleted topics of a share group are left out.
+// GroupOffsets returns the committed offsets of a consumer group, or the start offsets of a share group. A start offset is −1
+// before the first fetch. Deleted topics of a share group are left out.
 func GroupOffsets(ctx context.Context, client *kadm.Client, g Group) (kadm.Offsets, error) {
 	if !g.IsQueue() {
 		committed, err := client.FetchOffsets(ctx, g.Name)

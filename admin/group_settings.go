@@ -16,9 +16,9 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// GroupSettings reads and changes the settings of a group. A queue is a share group, and its records are called jobs. The "job
-// settings" of a queue, such as its pause, exist only in brokers with the feature queue.version of Gracchus. In a cluster with
-// several releases, GroupSettings asks a broker that knows them.
+// GroupSettings reads and changes the settings of a group. The "job settings" of a queue, such as its pause, exist only in
+// brokers with the feature queue.version of Gracchus. In a cluster with several releases, GroupSettings asks a broker that
+// knows them.
 type GroupSettings struct {
 	Group string
 
@@ -66,7 +66,7 @@ func (s *GroupSettings) AlterAndAwait(ctx context.Context, set []Property, remov
 	if err := s.Alter(ctx, set, remove); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, CreationWait) // brokers get as much time as they get to learn of a new topic
+	ctx, cancel := context.WithTimeout(ctx, CreationWait)
 	defer cancel()
 	err := s.Await(ctx, set, remove)
 	if err != nil && slices.Contains(set, Property{Name: groupconfig.Paused, Value: "true"}) {

@@ -58,7 +58,7 @@ func (g Group) Kind() string {
 // also while they have no tasks.
 func (g Group) Reads(topic string) bool {
 	if g.isRunningStreams() {
-		return len(g.Streams.Topology.Readers()[topic]) > 0 // Readers lists the parts of the topology that read each topic
+		return len(g.Streams.Topology.Readers()[topic]) > 0
 	}
 	return slices.ContainsFunc(g.Members, func(m GroupMember) bool { return len(m.Assigned[topic]) > 0 })
 }

@@ -24,7 +24,6 @@ func DescribeGroups(ctx context.Context, client *kgo.Client, names ...string) ma
 	}
 	describer := kadm.NewClient(client)
 	describeClassicGroups(ctx, describer, names, groups)
-	// keys finds out which requests (API keys) each coordinator supports.
 	keys := coordinatorKeys{client: client, known: map[int32]*kmsg.ApiVersionsResponse{}, errs: map[int32]error{}}
 	if unknown := keys.unknownGroups(ctx, groups, kmsg.ConsumerGroupDescribe); len(unknown) > 0 {
 		describeConsumerGroups(ctx, describer, unknown, groups)
@@ -57,7 +56,7 @@ func (c *coordinatorKeys) unknownGroups(ctx context.Context, groups map[string]G
 		}
 		if err := c.errs[g.Coordinator]; err != nil {
 			groups[name] = g.failed(err)
-		} else if Knows(c.known[g.Coordinator], key, 0) { // in version 0 or later
+		} else if Knows(c.known[g.Coordinator], key, 0) {
 			names = append(names, name)
 		}
 	}

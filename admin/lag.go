@@ -62,7 +62,7 @@ func (p PartitionLag) Compare(q PartitionLag) int {
 func (g GroupLag) Total() int64 {
 	sum := int64(diagnose.Unknown)
 	for _, p := range g.Partitions {
-		sum = diagnose.AddKnown(sum, p.Lag()) // skips an operand that is Unknown
+		sum = diagnose.AddKnown(sum, p.Lag())
 	}
 	return sum
 }
@@ -93,7 +93,7 @@ func Lags(ctx context.Context, client *kgo.Client, groups ...Group) (lags []Grou
 		lags = append(lags, lag)
 	}
 	const topicsPerRequest = 5000
-	logs := newLagLogs() // collects the start and end offsets of the partitions
+	logs := newLagLogs()
 	for some := range progress.Chunks(ctx, "reading the ends of topics", topics.Topics(), topicsPerRequest) {
 		logs.add(ListLogs(ctx, admin, some...))
 	}
@@ -101,7 +101,7 @@ func Lags(ctx context.Context, client *kgo.Client, groups ...Group) (lags []Grou
 		lag := &lags[i]
 		lag.complete = lag.Err == nil && committed[groups[i].Name].Fetched.Ok()
 	}
-	logs.fillIn(lags) // sets End and Uncommitted, and clears complete if an end is missing
+	logs.fillIn(lags)
 	leaveOutGaps(ctx, client, lags)
 	return lags, logs.err
 }
@@ -155,7 +155,7 @@ func GroupsInParts(ctx context.Context, groups []Group) iter.Seq[[]Group] {
 
 // addTotalLags does the work of TotalLags for one part of the groups.
 func addTotalLags(ctx context.Context, client *kgo.Client, groups []Group, totals map[string]int64) (uncommitted int) {
-	consumers, queues := SplitGroups(groups)   // queues are share groups, whose lag the brokers compute
+	consumers, queues := SplitGroups(groups)
 	lags, _ := Lags(ctx, client, consumers...) // an error also shows in lag.complete
 	for i, lag := range lags {
 		if lag.complete {

@@ -35,7 +35,7 @@ func LagsAt(
 			topics[p.Topic] = true
 		}
 	}
-	logs := newLagLogs() // collects the start and end offsets of partitions
+	logs := newLagLogs()
 	if len(topics) > 0 {
 		cluster, err := metadata(ctx)
 		if err != nil {
@@ -47,7 +47,7 @@ func LagsAt(
 		lags[i].complete = lags[i].Err == nil && lags[i].offsetErr == nil
 		logs.fail(lags[i].offsetErr)
 	}
-	logs.fillIn(lags) // gives each partition its end offset
+	logs.fillIn(lags)
 	leaveOutGaps(ctx, client, lags)
 	return lags, logs.err
 }
@@ -74,7 +74,6 @@ func committedAt(ctx context.Context, client *kgo.Client, groups []Group, requir
 	return lags
 }
 
-// namedLag is the result for one group.
 type namedLag struct {
 	group string
 	*GroupLag
@@ -99,7 +98,6 @@ type withTopicNames struct{ *kmsg.OffsetFetchRequest }
 
 func (withTopicNames) MaxVersion() int16 { return 9 }
 
-// fetchOffsets asks one coordinator for the committed offsets of some groups.
 func fetchOffsets(ctx context.Context, coordinator kmsg.Requestor, groups []namedLag, requireStable bool) {
 	byName := make(map[string]namedLag, len(groups))
 	req := kmsg.NewPtrOffsetFetchRequest()
@@ -192,7 +190,6 @@ func (l *lagLogs) readBounds(ctx context.Context, client *kgo.Client, metadata *
 	l.add(listStartsAndEnds(ctx, client, led))
 }
 
-// listStartsAndEnds returns the start and end offsets of partitions whose leaders are known.
 func listStartsAndEnds(ctx context.Context, client *kgo.Client, led byLeader[int32]) (l Logs) {
 	var startErr, endErr error
 	var asking sync.WaitGroup
@@ -206,7 +203,6 @@ func listStartsAndEnds(ctx context.Context, client *kgo.Client, led byLeader[int
 	return l
 }
 
-// listFromLeaders asks each leader for the offsets of its partitions.
 func listFromLeaders(ctx context.Context, client *kgo.Client, led byLeader[int32], timestamp int64) (kadm.ListedOffsets, error) {
 	results, errs := AskAll(slices.Sorted(maps.Keys(led)), func(leader int32) (Offsets, error) {
 		return ListOffsets(ctx, client.Broker(int(leader)), led[leader], timestamp, ReadUncommitted)

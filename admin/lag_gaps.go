@@ -22,7 +22,6 @@ const leadersTimeout = 3 * time.Second
 // TopicGaps has the gaps of logs (record.Gap), by topic and partition.
 type TopicGaps map[string]map[int32]record.Gaps
 
-// listGaps asks the leaders of topics for their gaps.
 func listGaps(ctx context.Context, client *kgo.Client, topics map[string]bool) TopicGaps {
 	return partitionReports[record.Gaps](ctx, client, replicastatus.GapsName, topics)
 }

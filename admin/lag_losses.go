@@ -19,7 +19,6 @@ import (
 // This file finds the consumer groups that retention has overtaken, or is about to. The offsets show that with any broker. Two things
 // need reports of Gracchus: whether unread offsets are only transaction markers, and what consumers have skipped already.
 
-// groupLossReader collects the losses of groups.
 type groupLossReader struct {
 	client   *kgo.Client
 	patience time.Duration // the timeout of each step
@@ -44,7 +43,7 @@ func GroupLosses(ctx context.Context, client *kgo.Client, g Group, lag GroupLag)
 	return r.losses.Problems(), slices.DeleteFunc(r.gaps, func(g diagnose.Gap) bool { return errors.Is(g.Err, ErrNoReports) })
 }
 
-// addGap records that a fact about some groups is unknown. Only the first error for each fact is kept.
+// addGap keeps only the first error for each fact.
 func (r *groupLossReader) addGap(what string, err error) {
 	if err != nil && !slices.ContainsFunc(r.gaps, func(g diagnose.Gap) bool { return g.What == what }) {
 		r.gaps = append(r.gaps, diagnose.Gap{What: what, Err: err})
@@ -170,7 +169,6 @@ func leaveOutMarkers(b *diagnose.Backlog, recordsEnd int64) {
 	}
 }
 
-// addSkips asks the coordinators what the groups have skipped.
 func (r *groupLossReader) addSkips(ctx context.Context, groups []Group) {
 	ctx, cancel := context.WithTimeout(ctx, r.patience)
 	defer cancel()

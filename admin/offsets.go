@@ -50,7 +50,7 @@ func (l Logs) Bounds(topic string, partition int32) (start, end int64, err error
 		err = listedEnd.Err
 	case listedStart.Err != nil:
 		err = listedStart.Err
-	case hasStart && hasEnd: // both are known
+	case hasStart && hasEnd:
 	case l.Err != nil:
 		err = l.Err
 	default: // no error explains why the partition is missing, so assume that it has no leader

@@ -69,7 +69,6 @@ type partitionSettings struct {
 	tiered    bool
 }
 
-// each is the iterator that Partitions returns.
 func (l *partitionList) each(yield func(diagnose.Partition) bool) {
 	var sorted []kmsg.MetadataResponseTopicPartition // sort a copy, because other goroutines read the response
 	for _, t := range l.topics {

@@ -18,9 +18,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
-// This file lists the jobs of a queue. A queue is a share group, and its jobs are the records that it has not finished.
-
-// loadPatience is how long AskJobs waits for a leader that loads a share-partition.
 const loadPatience = 5 * time.Second
 
 // AskJobs asks the leader of a partition for the jobs of a queue. Kafka has no request for that, so the query is sent as the
@@ -42,7 +39,7 @@ func AskJobs(
 			return none, fmt.Errorf("broker %d cannot list jobs; it needs a newer release of Gracchus", leader)
 		case got.Err != nil:
 			return got.Report, got.Err
-		case got.Report.Unavailable == "": // the report has the jobs
+		case got.Report.Unavailable == "":
 			return got.Report, nil
 		}
 		unavailable := fmt.Errorf("broker %d: %s", leader, got.Report.Unavailable)
@@ -88,7 +85,7 @@ func addHolders(ctx context.Context, client *kgo.Client, g Group, q *diagnose.Qu
 			complete = false
 			continue
 		}
-		if p.Report.OldestLock == nil { // no job is held
+		if p.Report.OldestLock == nil {
 			continue
 		}
 		query := sharestatus.JobsQuery{
@@ -104,7 +101,7 @@ func addHolders(ctx context.Context, client *kgo.Client, g Group, q *diagnose.Qu
 			}
 			for _, job := range found.Jobs {
 				holders[job.Member] = true
-				query.From = job.Offset + 1 // where the next page begins
+				query.From = job.Offset + 1
 				if job.Offset == p.Report.OldestLock.Offset {
 					p.OldestHolder = g.Member(job.Member).String()
 				}

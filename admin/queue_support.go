@@ -12,8 +12,8 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 )
 
-// QueueSupport says which brokers have the job settings of a queue (a share group), such as its pause. These exist only in brokers
-// with the feature queue.version of Gracchus.
+// QueueSupport says which brokers have the job settings of a queue, such as its pause. These exist only in brokers with the
+// feature queue.version of Gracchus.
 type QueueSupport struct {
 	Broker         kmsg.Requestor // a broker that has these settings; if there is none, any broker
 	HasJobSettings bool           // some broker has them
@@ -52,7 +52,7 @@ func FindQueueSupport(ctx context.Context, client *kgo.Client) (QueueSupport, er
 	isQueueFeature := func(f kmsg.ApiVersionsResponseSupportedFeature) bool { return f.Name == feature.Queue }
 	for i, versions := range all {
 		switch {
-		case versions == nil: // the broker has not responded
+		case versions == nil:
 		case slices.ContainsFunc(versions.SupportedFeatures, isQueueFeature):
 			support.Broker = client.Broker(int(ids[i]))
 			support.HasJobSettings = true

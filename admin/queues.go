@@ -18,9 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// This file reads the state of queues. A queue is a share group, and its records are also called jobs. A record that fails for
-// good can be copied to the queue's dead letter topic. That copy is a dead letter, or just a letter. An operator can later send
-// letters back to the queue for another try.
+// This file reads the state of queues.
 
 // Queues returns the state of share groups that [DescribeGroups] has described, in the same order. patience is the timeout of
 // each stage of requests. Values that could not be read are marked as unknown, and Queue.Gaps says why.
@@ -77,7 +75,6 @@ func VisibleQueues(ctx context.Context, client *kgo.Client, patience time.Durati
 	return Queues(ctx, client, groups, patience)
 }
 
-// subscribedTopics returns the topics to which any member of a share group subscribes.
 func (g Group) subscribedTopics() map[string]bool {
 	topics := map[string]bool{}
 	for _, m := range g.Members {
@@ -96,12 +93,12 @@ type queueReader struct {
 	queueGaps
 }
 
-// queueGaps is the lock under which concurrent steps add to Queue.Gaps. Gaps are facts about a queue that could not be read.
+// queueGaps is the lock under which concurrent steps add to Queue.Gaps.
 type queueGaps struct {
 	mu sync.Mutex // guards the Gaps of all queues
 }
 
-// addGap records that err has kept a fact about q from being read. what names the fact. Only the first error for each fact is kept.
+// addGap keeps only the first error for each fact of a queue. what names the fact.
 func (r *queueGaps) addGap(q *diagnose.Queue, what string, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -110,7 +107,7 @@ func (r *queueGaps) addGap(q *diagnose.Queue, what string, err error) {
 	}
 }
 
-// readOffsets fills in the partitions of each queue, with their start offsets and lags. Later stages add the other fields.
+// readOffsets fills in the partitions of each queue, with their start offsets and lags.
 func (r *queueReader) readOffsets(ctx context.Context) {
 	described, err := r.admin.DescribeShareGroupOffsets(ctx, slices.Collect(maps.Keys(r.queues))...)
 	for name, q := range r.queues {
@@ -173,7 +170,6 @@ func (r *queueReader) readTopics(ctx context.Context) {
 	}
 }
 
-// topics returns the topics that the queues read.
 func (r *queueReader) topics() (topics []string) {
 	for _, q := range r.queues {
 		topics = append(topics, q.Topics()...)
@@ -192,9 +188,8 @@ func (r *queueReader) deadLetterTopics() map[string]string {
 	return topics
 }
 
-// readEnds reads the start and end offsets of the partitions' logs.
 func (r *queueReader) readEnds(ctx context.Context) {
-	logs := ListLogs(ctx, r.admin, r.topics()...) // an offset that cannot be read is marked as unknown
+	logs := ListLogs(ctx, r.admin, r.topics()...)
 	for _, q := range r.queues {
 		for i := range q.Partitions {
 			p := &q.Partitions[i]
@@ -204,7 +199,6 @@ func (r *queueReader) readEnds(ctx context.Context) {
 	}
 }
 
-// countDead counts the dead letters that were not sent back to their queue.
 func (r *queueReader) countDead(ctx context.Context) {
 	for name, count := range CountLetters(ctx, r.client, r.deadLetterTopics()) {
 		q := r.queues[name]

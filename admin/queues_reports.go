@@ -13,8 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
-// This file reads the states of the records in queues (share groups). r.addGap records what could not be read.
-
 // readReports asks the leaders how many records are ready for delivery, unacknowledged, and waiting for a retry. Kafka's protocol
 // has no request for that, so a leader returns its report as the value of a special group setting, sharestatus.ConfigName.
 func (r *queueReader) readReports(ctx context.Context) {
@@ -42,7 +40,7 @@ func (r *queueReader) readReports(ctx context.Context) {
 				addReports(r.queues[name], leader, got.Report)
 				continue
 			}
-			switch { // two errors get texts that suit the user better
+			switch {
 			case errors.Is(got.Err, configreport.ErrNotDescribed):
 				got.Err = errUndescribed
 			case errors.Is(got.Err, configreport.ErrMissing):
@@ -53,7 +51,6 @@ func (r *queueReader) readReports(ctx context.Context) {
 	}
 }
 
-// errNoReport says why the states of a queue's records are unknown.
 var errNoReport = errors.New("only Gracchus reports them")
 
 // addReports gives the partitions of one leader their reports. The leader reports nothing about a partition whose delivery state

@@ -14,8 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
 )
 
-// This file reads the settings of queues (share groups) and of their dead letter topics. r.addGap records what could not be read.
-
 // readSettings reads the group settings of each queue. It asks the queue's coordinator, because another broker might run Kafka
 // or an earlier release, and not know group settings.
 func (r *queueReader) readSettings(ctx context.Context) {
@@ -32,7 +30,7 @@ func (r *queueReader) readSettings(ctx context.Context) {
 
 func (r *queueReader) readSettingsAt(ctx context.Context, coordinator int32, names []string) {
 	send := r.client.Broker(int(coordinator)).Request
-	described, err := configreport.Describe(ctx, send, kmsg.ConfigResourceTypeGroupConfig, names, nil) // nil: all settings
+	described, err := configreport.Describe(ctx, send, kmsg.ConfigResourceTypeGroupConfig, names, nil)
 	for _, name := range names {
 		q := r.queues[name]
 		resource, found := described[name]

@@ -27,7 +27,6 @@ func (e QuotaEntity) Warnings(set []Property, remove []string) (warnings []strin
 	if len(set) == 0 {
 		return warnings
 	}
-	// The entity maps each of its types, such as "user" or "client-id", to a name.
 	for _, kind := range e.types() {
 		name := e[kind]
 		meansDefault := strings.HasSuffix(name, "*") || name == "<default>" || name == "(default)"

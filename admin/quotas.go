@@ -100,7 +100,7 @@ func ParseQuota(name, value string) (float64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("the quota %s takes a number, not %q; only producer_byte_rate and consumer_byte_rate take a unit", name, value)
 	}
-	if n < 0 || math.IsNaN(n) || math.IsInf(n, 0) { // such a number is not a valid limit
+	if n < 0 || math.IsNaN(n) || math.IsInf(n, 0) {
 		return 0, fmt.Errorf("%s=%s %w", name, value, ErrNoLimit)
 	}
 	return n, nil

@@ -11,8 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/explain"
 )
 
-// CheckRead returns an error if the user lacks Read on a queue (a share group) or on one of the topics. Setting the queue's start
-// offsets in the topics needs these permissions. Neither the queue nor the topics need exist yet.
+// CheckRead returns an error if the user lacks Read on a queue or on one of the topics. Setting the queue's start offsets in the
+// topics needs these permissions. Neither the queue nor the topics need exist yet.
 //
 // Brokers report permissions only for resources that exist. CheckRead therefore tries to commit an offset for partition −1 of each
 // topic. A broker first checks both permissions, and then refuses that partition without touching the group. So every error but

@@ -16,9 +16,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
-// Relays returns the relay topics among the topics of the query, sorted by name, with the reports of
-// their leaders. A relay topic is a topic whose leaders copy its records to other topics. Relays lists every partition, also
-// one without a leader or a report.
+// Relays returns the relay topics among the topics of the query, sorted by name, with the reports of their leaders. Relays
+// lists every partition, also one without a leader or a report.
 //
 // Only its settings tell a relay topic from an ordinary one. An error means that the settings of some topics could not be
 // read. The result then has the relay topics that were found, but may lack others.
@@ -31,7 +30,7 @@ func Relays(ctx context.Context, q TopicQuery) ([]diagnose.RelayTopic, error) {
 	for leader, led := range listPartitions(topics, q.Metadata) {
 		asking.Go(func() { askLeader(ctx, q, leader, led) })
 	}
-	RelayTargets(ctx, q, topics) // meanwhile, check the topics to which they copy
+	RelayTargets(ctx, q, topics)
 	asking.Wait()
 	return topics, err
 }

@@ -15,9 +15,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// A relay topic passes its records on to other topics, as its settings say. These errors are for a topic that should be a relay
-// topic, but is not. A message is "topic NAME" followed by the error's text. ErrLostRelay exists because a restore of the cluster
-// from a backup can bring a topic back without its settings.
+// These errors are for a topic that should be a relay topic, but is not. A message is "topic NAME" followed by the error's text.
+// ErrLostRelay exists because a restore of the cluster from a backup can bring a topic back without its settings.
 var (
 	ErrNotRelay  = errors.New("is not a relay topic")
 	ErrLostRelay = errors.New("is a relay topic that has lost its settings in a restore")

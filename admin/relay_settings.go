@@ -15,9 +15,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// A relay topic is a topic whose records the brokers copy to other topics, along the routes in its settings. Records that
-// cannot be passed on go to its "failed topic".
-
 // RelaySettings returns the relay topics among the topics of the query, sorted by name. Unlike [Relays], it reads only their
 // settings, so the fields Partitions and Missing stay empty. If some topics cannot be read, it returns the others together with
 // the first error.
@@ -58,7 +55,6 @@ func RelaySettings(ctx context.Context, q TopicQuery) ([]diagnose.RelayTopic, er
 	return topics, err
 }
 
-// relayTopic reads the settings of a relay topic.
 func relayTopic(r kmsg.DescribeConfigsResponseResource) diagnose.RelayTopic {
 	t := diagnose.RelayTopic{
 		Name:       r.ResourceName,
@@ -69,7 +65,7 @@ func relayTopic(r kmsg.DescribeConfigsResponseResource) diagnose.RelayTopic {
 	}
 	for _, c := range r.Configs {
 		switch {
-		case !strings.HasPrefix(c.Name, relayconfig.Prefix): // not a relay setting
+		case !strings.HasPrefix(c.Name, relayconfig.Prefix):
 		case c.Value == nil:
 			t.Error = "the brokers do not support relay topics, and hide their settings"
 			return t
@@ -132,7 +128,6 @@ func chooseBroker(ctx context.Context, q TopicQuery) (kmsg.Requestor, error) {
 	return chosen, nil
 }
 
-// supportsRelay asks a broker whether it supports relay topics.
 func supportsRelay(ctx context.Context, broker kmsg.Requestor) (bool, error) {
 	resp, err := Versions(ctx, broker)
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 	"github.com/gracchus-mq/gracchus/config/copytopic"
 )
 
-// RelayTargets checks the topics to which relay topics pass their records on. A relay topic names these topics in its settings.
-// The function fills in two fields of each element of topics: Missing gets the named topics that do not exist, and Weak gets
-// those that are less durable than the relay topic. A topic about which the brokers give no response is in neither list.
+// RelayTargets checks the topics to which relay topics forward their records. The function fills in two fields of each element
+// of topics: Missing gets the named topics that do not exist, and Weak gets those that are less durable than the relay topic. A
+// topic about which the brokers give no response is in neither list.
 func RelayTargets(ctx context.Context, q TopicQuery, topics []diagnose.RelayTopic) {
 	var names []string
 	for i := range topics {

@@ -20,8 +20,7 @@ import (
 )
 
 // This file collects the reports in which Gracchus brokers describe their own health, for "gracchus doctor". Kafka's protocol has
-// no request for that. So a report travels in DescribeConfigs, as the value of a broker setting with a special name. A "gap" names
-// something that could not be checked, and the reason.
+// no request for that. So a report travels in DescribeConfigs, as the value of a broker setting with a special name.
 
 // Why a broker's report, or a part of it, is missing.
 var (

@@ -29,7 +29,6 @@ func AskAll[K, R any](keys []K, ask func(K) (R, error)) ([]R, []error) {
 	return results, errs
 }
 
-// firstNonNil returns the first error among the results of [AskAll], or nil.
 func firstNonNil(errs []error) error {
 	for _, err := range errs {
 		if err != nil {

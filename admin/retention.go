@@ -22,7 +22,7 @@ import (
 
 // Retention deletes records whether or not a queue or a consumer group has read them. This file collects what is needed to warn of
 // that: the limits of each topic, which records are older than half of retention.ms, and how large each partition is. A negative
-// limit means that there is no limit. A "gap" records something that could not be found out.
+// limit means that there is no limit.
 
 // retentionFacts has these facts by topic. They do not depend on the readers, so a thousand groups cost as much as one.
 type retentionFacts map[string]*topicRetention
@@ -86,7 +86,6 @@ func (t *topicRetention) of(partition int32, firstUnread, end int64, addGap func
 	return &r
 }
 
-// readLimits reads the topics' settings.
 func (f retentionFacts) readLimits(ctx context.Context, client *kgo.Client) {
 	described, err := describeTopics(ctx, client, slices.Collect(maps.Keys(f)), "cleanup.policy",
 		"retention.ms", "retention.bytes", remoteconfig.TopicEnable, mirrorconfig.TopicState)
@@ -104,7 +103,6 @@ func (f retentionFacts) readLimits(ctx context.Context, client *kgo.Client) {
 	}
 }
 
-// retentionOf reads the settings of a topic.
 func retentionOf(settings map[string]string) diagnose.RetentionRisk {
 	policy := settings["cleanup.policy"]
 	limits := diagnose.RetentionRisk{Time: -1, Bytes: -1, Compacted: strings.Contains(policy, "compact")}
@@ -193,7 +191,7 @@ func (f retentionFacts) readTieredSizes(ctx context.Context, client *kgo.Client,
 			if size, found := sizes[topicPartition{name, partition}]; found && size >= 0 {
 				t.sizes[partition] = max(t.sizes[partition], size)
 			} else {
-				t.remoteErr = whyNotReported(err) // the request's error, or else one that says that the leader has left the partition out
+				t.remoteErr = whyNotReported(err)
 			}
 		}
 	}

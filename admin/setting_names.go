@@ -74,7 +74,7 @@ func (c ConfigChange) MisspeltNames(ctx context.Context, client *kgo.Client) (wa
 	if c.Resource.Type != kmsg.ConfigResourceTypeBroker || len(doubtful) == 0 {
 		return nil
 	}
-	ctx, cancel := WarningContext(ctx) // a warning gets only a part of the command's time
+	ctx, cancel := WarningContext(ctx)
 	defer cancel()
 	metadata, err := Brokers(ctx, client)
 	if err != nil {

@@ -76,7 +76,6 @@ func ValueHelp(name string) string {
 	return u.takes
 }
 
-// unit reads the values of one kind of settings.
 type unit struct {
 	takes string // says which values are accepted, for errors and help
 	parse func(written string) (n int64, ok bool)

@@ -49,7 +49,6 @@ func visibleStreamsGroups(ctx context.Context, client *kgo.Client) (groups []Gro
 	return groups
 }
 
-// streamsDeletionWarnings says what the deletion of topics means for the streams groups that the user may see.
 func streamsDeletionWarnings(ctx context.Context, client *kgo.Client, deleted []string) (warnings []string) {
 	for _, g := range visibleStreamsGroups(ctx, client) {
 		internal := g.InternalTopics()

@@ -22,8 +22,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 )
 
-// This file describes tiered topics, whose older segments are in remote storage. TieredSettings finds them by their settings.
-// TieredTopics then asks each leader for its "report" on its partitions: an extra entry that Gracchus returns in DescribeConfigs.
+// This file describes tiered topics. TieredSettings finds them by their settings. TieredTopics then asks each leader for its
+// report on its partitions.
 
 // LocalRetentionMS is the setting that says how long a tiered topic keeps records on the disks.
 const LocalRetentionMS = "local.retention.ms"
@@ -129,7 +129,6 @@ func NamedTieredTopics(ctx context.Context, client *kgo.Client, names []string) 
 
 var errNotReported = errors.New("the leader does not report the partition at the moment")
 
-// whyNotReported returns the error for a partition that has no report: the error of the request, or else errNotReported.
 func whyNotReported(requestErr error) error {
 	if requestErr != nil {
 		return requestErr
@@ -195,8 +194,8 @@ func readTierOffsets(ctx context.Context, leader kmsg.Requestor, led map[string]
 
 var errTiersLoading = errors.New("the leader is still loading the list of remote segments")
 
-// TierGaps lists the partitions that have no complete report on their remote segments. A Gap describes something that could not
-// be checked. Partitions with the same error share one Gap.
+// TierGaps lists the partitions that have no complete report on their remote segments. Partitions with the same error share one
+// Gap.
 func TierGaps(topics []diagnose.TieredTopic) []diagnose.Gap {
 	var gaps []diagnose.Gap
 	names := map[string][]string{} // the names of the partitions, by the text of their error

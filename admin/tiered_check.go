@@ -30,7 +30,7 @@ func CheckTiering(ctx context.Context, q TopicQuery) TierFindings {
 	var reports []Reported[report.Findings]
 	var asking sync.WaitGroup
 	asking.Go(func() {
-		ctx, cancel := context.WithTimeout(ctx, q.patience()) // how long to wait for the brokers
+		ctx, cancel := context.WithTimeout(ctx, q.patience())
 		defer cancel()
 		reports = Reports[report.Findings](ctx, q.Client, BrokerIDs(q.Metadata), report.Query{Kind: report.Problems})
 	})

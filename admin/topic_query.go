@@ -53,7 +53,6 @@ func (q TopicQuery) ordinaryTopics() []string {
 	return names
 }
 
-// settingsBroker returns the broker to ask for the settings of topics.
 func (q TopicQuery) settingsBroker(ctx context.Context) (kmsg.Requestor, error) {
 	if q.SettingsFrom != nil {
 		return q.SettingsFrom, nil

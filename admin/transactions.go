@@ -85,7 +85,6 @@ func (s *transactionSearch) askLeaders(ctx context.Context, metadata *kmsg.Metad
 	s.found = Transactions{LeaderErr: fromLeaders.offsetsErr, Err: fromLeaders.producersErr}
 }
 
-// openProducers returns the producers that step 1 has found.
 func (s *transactionSearch) openProducers() (ids []int64) {
 	for _, o := range s.open {
 		ids = append(ids, o.producerID)
@@ -116,8 +115,8 @@ func (s *transactionSearch) addHanging(ctx context.Context) {
 	}
 }
 
-// withoutCopies removes the partitions of read-only topics that a mirror copies from another cluster. Their transactions belong
-// to that cluster's coordinators, so they only look like orphans here.
+// withoutCopies removes the partitions of topics that a mirror copies. Their transactions belong to the source's coordinators,
+// so they only look like orphans here.
 func withoutCopies(ctx context.Context, client *kgo.Client, open []openPartition) []openPartition {
 	var topics []string
 	for _, o := range open {

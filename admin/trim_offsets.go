@@ -11,8 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/explain"
 )
 
-// This file lists the offsets for a Trim, which deletes the oldest records of a topic.
-
 // offsets returns an offset for each of t.Partitions. timestamp is Earliest, Latest, or a time to search for. It asks only about
 // these partitions, so it works even while other partitions of the topic are offline.
 func (t *Trim) offsets(ctx context.Context, cl *kgo.Client, timestamp int64) (map[int32]int64, error) {
@@ -64,7 +62,6 @@ type listOffsetsV0 struct{ *kmsg.ListOffsetsRequest }
 
 func (listOffsetsV0) MaxVersion() int16 { return 0 }
 
-// highWatermark asks a leader for the high watermark of a partition.
 func highWatermark(ctx context.Context, leader kmsg.Requestor, topic string, partition int32) (offset int64, found bool) {
 	p := kmsg.NewListOffsetsRequestTopicPartition()
 	p.Partition = partition

@@ -13,9 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/scram"
 )
 
-// The functions of this file pass errors through explain.For. It turns a broker's error into a sentence about the thing that its
-// last arguments name, such as "user alice". It returns nil for nil.
-
 // Users returns the users that authenticate with SCRAM. The users and their mechanisms are sorted.
 func Users(ctx context.Context, client *kadm.Client) ([]kadm.DescribedUserSCRAM, error) {
 	described, err := client.DescribeUserSCRAMs(ctx)

@@ -32,7 +32,6 @@ func (w Waits) ListLogs(ctx context.Context, client *kgo.Client, details kadm.To
 	return Logs{Starts: offsets[0].listed(), Ends: offsets[1].listed(), Err: errors.Join(errs...)}
 }
 
-// listed converts the offsets to kadm's type.
 func (o Offsets) listed() kadm.ListedOffsets {
 	listed := kadm.ListedOffsets{}
 	for topic, offsets := range o {

@@ -54,7 +54,7 @@ func (c *Cluster) respond(broker int, req kmsg.Request) kmsg.Response {
 	case *kmsg.DescribeACLsRequest:
 		return c.acls()
 	case *kmsg.DescribeClientQuotasRequest, *kmsg.ListPartitionReassignmentsRequest:
-		return req.ResponseKind() // an empty response
+		return req.ResponseKind()
 	}
 	return nil
 }
@@ -114,7 +114,6 @@ func (c *Cluster) metadata(req *kmsg.MetadataRequest) kmsg.Response {
 	return resp
 }
 
-// describeConfigs gives each topic the settings in topicValues.
 func describeConfigs(req *kmsg.DescribeConfigsRequest) kmsg.Response {
 	resp := &kmsg.DescribeConfigsResponse{}
 	for _, r := range req.Resources {

@@ -16,12 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// This file has the checks of brokers. An examination is one run of all checks, and keeps what they find for later checks.
-// checkAddresses comes first: it fills e.visits and e.reached, which the other checks here use.
-//
-// Each check returns an outcome o. o.add records problems, and o.say records a sentence about something that is fine.
-// o.skip records a gap: something that could not be checked because of an error. With a nil error, o.skip does nothing.
-// e.Patience is the timeout of one step of a check.
+// checkAddresses comes first: it fills e.visits and e.reached, which the other checks of brokers use.
 
 // Visit is what a client finds at the advertised address of a broker.
 type Visit struct {
@@ -64,12 +59,10 @@ func (e *examination) checkAddresses(ctx context.Context) (o outcome) {
 	return o
 }
 
-// unreached returns the brokers that do not respond at their addresses.
 func (e *examination) unreached() []int32 {
 	return lists.Without(admin.BrokerIDs(e.Metadata), e.reached)
 }
 
-// checkReports asks the brokers what they know to be wrong.
 func (e *examination) checkReports(ctx context.Context) (o outcome) {
 	ctx, cancel := progress.WithTimeout(ctx, e.Patience)
 	defer cancel()
@@ -124,7 +117,7 @@ func (e *examination) checkCertificates(context.Context) (o outcome) {
 		problems := diagnose.Certificates(time.Now(), []diagnose.Certificate{*v.Certificate})
 		shown++
 		wrong += len(problems)
-		alreadyReported := e.reports.Own[v.Broker.ID]  // by the broker itself, in checkReports
+		alreadyReported := e.reports.Own[v.Broker.ID]
 		o.add(withoutKinds(problems, alreadyReported)) // the same kind of problem must not appear twice
 	}
 	if shown > 0 && wrong == 0 {

@@ -1,6 +1,11 @@
 // Package checkup runs the checks of a running cluster, for `gracchus doctor` and the console. table.go lists them.
 //
-// It collects the facts with the rights of the client's user. Package diagnose decides what is wrong.
+// It collects the facts with the rights of the client's user. Package diagnose decides what is wrong. Package admin says where
+// the words of its subjects are defined.
+//
+// An examination is one run of all checks, and keeps what they find for later checks. Each check returns an outcome: add
+// records problems, say records a sentence about what is fine, and skip records a gap, which is something that could not be
+// checked because of an error. skip does nothing for a nil error.
 package checkup
 
 import (
@@ -35,18 +40,16 @@ type Cluster struct {
 type Result struct {
 	Good []string       // a sentence for each thing that was found to be in order
 	Gaps []diagnose.Gap // what could not be checked, and why
-	// Evictions describes the recent evictions that have ended. Brokers evict a broker that they cannot reach, so that its
-	// partitions get new leaders.
+	// Evictions describes the recent evictions (package failover) that have ended.
 	Evictions []string
 	Groups    int // the number of groups that the user may see
 
-	problems []diagnose.Problem // see Problems
-	reports  admin.Findings     // what the brokers themselves report to be wrong
+	problems []diagnose.Problem
+	reports  admin.Findings // what the brokers themselves report to be wrong
 }
 
 // Run runs all checks. A check that fails, or that the end of ctx interrupts, leaves a gap in the result.
 func Run(ctx context.Context, c Cluster) *Result {
-	// The checks share their facts through e. e.listed is the list of groups, and the channel e.listing serves as its lock.
 	e := &examination{Cluster: c, listing: make(chan struct{}, 1)}
 	if e.Visit == nil {
 		e.Visit = e.ping
@@ -93,7 +96,6 @@ func withoutKinds(problems, known []diagnose.Problem) []diagnose.Problem {
 	})
 }
 
-// outcome is the result of one check.
 type outcome struct {
 	good     []string
 	gaps     []diagnose.Gap
@@ -102,12 +104,10 @@ type outcome struct {
 
 func (o *outcome) add(problems []diagnose.Problem) { o.problems = append(o.problems, problems...) }
 
-// say records a sentence about something that is as it should be.
 func (o *outcome) say(format string, args ...any) {
 	o.good = append(o.good, fmt.Sprintf(format, args...))
 }
 
-// skip records that something could not be checked. It does nothing if err is nil.
 func (o *outcome) skip(what string, err error) {
 	if err != nil {
 		o.gaps = append(o.gaps, diagnose.Gap{What: what, Err: err})

@@ -8,7 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
-// checkDeletions asks the controller which deletions of topics wait for brokers.
 func (e *examination) checkDeletions(ctx context.Context) (o outcome) {
 	const what = "deletions of topics that wait for brokers"
 	if slices.Contains(e.unreached(), e.Metadata.ControllerID) {

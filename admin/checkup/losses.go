@@ -10,7 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/report"
 )
 
-// checkLosses asks for the reports about lost records that no operator has acknowledged.
 func (e *examination) checkLosses(ctx context.Context) (o outcome) {
 	reports := admin.LossReports{Client: e.Client, Brokers: e.reached, Patience: e.Patience}
 	list, err := reports.Ask(ctx, report.LossQuery{Diagnose: true})

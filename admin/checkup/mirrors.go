@@ -14,9 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// A mirror copies topics from another cluster into this one. A topic's "mirror state" is a setting which says, for example, that it is
-// such a copy, or that it is "fenced": it refuses producers, because another cluster takes over. Each state needs a certain level of
-// the feature mirror.version on the brokers.
+// A topic's "mirror state" is a setting which says, for example, that it is such a copy, or that it is "fenced": it refuses producers,
+// because another cluster takes over. Each state needs a certain level of the feature mirror.version on the brokers.
 
 // checkMirrors checks the mirrors, and looks for brokers that do not support the mirror state of a topic. A mirror is defined by
 // dynamic broker settings, so the names in settings show whether mirrors exist. hasAllSettings is false if some names could not be
@@ -36,7 +35,7 @@ func (e *examination) checkMirrors(ctx context.Context, settings diagnose.Settin
 		// skipped there.
 		all, err = mirrors.All(ctx, e.Client)
 		if !errors.Is(err, mirrors.ErrUnsupported) {
-			o.skip("mirrors", err) // does nothing if err is nil
+			o.skip("mirrors", err)
 		}
 	}
 	var ownRetention []string // the mirrors whose copies keep records that the source deletes; this needs a feature level too

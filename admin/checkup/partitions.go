@@ -11,12 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// Each check returns an outcome: o.add records problems, o.say records a sentence about what is fine, and o.skip records a gap,
-// which is something that could not be checked because of an error. o.skip does nothing if the error is nil. e.Patience is the
-// time limit of a request, and e.reached has the brokers that respond.
-
-// checkWaits asks the brokers which partitions wait for absent replicas. Such a partition serves no clients meanwhile.
-// checkPartitions reports these partitions later.
+// checkWaits asks the brokers which partitions wait for absent replicas. checkPartitions reports these partitions later.
 func (e *examination) checkWaits(ctx context.Context) (o outcome) {
 	waits, err := admin.AskWaits(ctx, e.Client, e.reached, e.Patience)
 	o.skip("partitions that wait for replicas", err)
@@ -37,7 +32,7 @@ func (e *examination) checkPartitions(ctx context.Context) (o outcome) {
 	}
 	partitions, err := admin.Partitions(ctx, anyBroker, settingsFrom, e.served)
 	o.skip("min.insync.replicas of the topics", err)
-	partitions = e.waits.AddTo(partitions) // adds to each waiting partition what checkWaits has found out
+	partitions = e.waits.AddTo(partitions)
 	count := 0
 	topics := 0
 	last := ""
@@ -82,7 +77,6 @@ func (withoutZooKeeper) Request(context.Context, kmsg.Request) (kmsg.Response, e
 	return nil, errNoZooKeeper
 }
 
-// checkTransactions looks for transactions that hold back consumers.
 func (e *examination) checkTransactions(ctx context.Context) (o outcome) {
 	found := admin.HeldBack(ctx, e.Client, e.served, e.Patience)
 	o.skip("some open transactions", found.Err)

@@ -9,9 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// checkQueues is the health check of the queues (share groups) on the brokers that respond. Its outcome has problems (o.add),
-// good news (o.say), and "gaps": things that could not be checked. o.skip records a gap, and does nothing for a nil error.
-// e.Patience is the timeout of each step.
+// checkQueues is the health check of the queues on the brokers that respond.
 func (e *examination) checkQueues(ctx context.Context) (o outcome) {
 	listed, err := e.listGroups(ctx)
 	o.skip("some groups that may be queues or streams groups", err)
@@ -21,9 +19,9 @@ func (e *examination) checkQueues(ctx context.Context) (o outcome) {
 	for _, g := range failed {
 		o.skip("queue "+g.Name, g.Err)
 	}
-	queues := admin.Queues(ctx, e.Client, shareGroups, e.Patience) // reads the groups' settings, offsets and leaders' reports
-	admin.AddRetention(ctx, e.Client, queues, e.Patience)          // how close unread records are to being deleted
-	admin.AddLetterSafety(ctx, e.Client, queues, e.Patience)       // whether a dead letter topic is less durable than the queue's topics
+	queues := admin.Queues(ctx, e.Client, shareGroups, e.Patience)
+	admin.AddRetention(ctx, e.Client, queues, e.Patience)
+	admin.AddLetterSafety(ctx, e.Client, queues, e.Patience)
 	o.add(diagnose.Queues(queues))
 	gapsBefore := len(o.gaps)
 	e.addPositions(ctx, &o, admin.QueuesBeyondEnd(queues))
@@ -42,7 +40,7 @@ func (e *examination) checkQueues(ctx context.Context) (o outcome) {
 
 // listGroups returns the groups of all types. The error says why some may be missing. Only the first call asks the brokers.
 func (e *examination) listGroups(ctx context.Context) ([]admin.Group, error) {
-	e.listing <- struct{}{} // the channel serves as a lock, because checks that run in parallel share the list
+	e.listing <- struct{}{}
 	defer func() { <-e.listing }()
 	if !e.hasList {
 		e.listed, e.listErr = e.askForGroups(ctx)

@@ -27,7 +27,6 @@ func (e *examination) checkStreams(ctx context.Context) (o outcome) {
 		}
 	}
 	if len(running) > 0 && len(unready) == 0 && listErr == nil {
-		// Report the good result, such as "2 running streams groups have all the topics that they need."
 		o.say("%s all the topics that %s.", text.CountAs(len(running), "running streams group has", "running streams groups have"),
 			text.Plural(len(running), "it needs", "they need"))
 	}

@@ -12,9 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
-// The outcome of a check has problems, sentences about what is good, and "gaps": things that could not be checked, with the reason.
-// outcome.skip adds a gap.
-
 // table has the checks in stages. The checks of a stage run at the same time, and use what the earlier stages have found. The first
 // two stages find out which brokers respond, and whether they reach ZooKeeper. Later checks then skip requests that would time out.
 var table = [][]check{
@@ -42,7 +39,6 @@ var table = [][]check{
 	},
 }
 
-// check is a row of the table.
 type check struct {
 	what  string // what it checks; the name of the gap if it cannot run
 	needs need
@@ -93,7 +89,7 @@ type examination struct {
 	visits  []Visit // by broker
 	reached []int32 // the brokers that respond at their addresses
 
-	reports       admin.Findings // what the brokers report about themselves
+	reports       admin.Findings
 	lostZooKeeper bool
 	hasOpenDamage bool // it can stop queues and relay topics, and their reports do not show that
 	// waits has the partitions that serve no clients, because their leader may have lost records and waits for other replicas.

@@ -8,14 +8,10 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// Each check of a cluster returns an outcome. It has the problems (add), the gaps: what could not be checked (skip), and
-// sentences about what is well (say).
-
-// checkRelays checks whether anything holds up the relay topics. Such a topic has "pending" records, which its leaders pass on to
-// other topics. The check asks these leaders for their reports.
+// checkRelays checks whether anything holds up the relay topics. It asks their leaders for their reports.
 func (e *examination) checkRelays(ctx context.Context) (o outcome) {
 	topics, err := admin.Relays(ctx, e.topicQuery())
-	o.skip("some topics that may be relay topics", err) // does nothing if err is nil
+	o.skip("some topics that may be relay topics", err)
 	o.add(diagnose.Relays(topics))
 	var pending int64
 	var unknown int // the partitions whose pending records are not known

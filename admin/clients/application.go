@@ -16,7 +16,6 @@ type Application struct {
 	Brokers []int32 // the brokers that report the application, sorted
 }
 
-// add adds what some brokers report about the application.
 func (a *Application) add(part *clientstatus.Application, brokers ...int32) {
 	a.Brokers = append(a.Brokers, brokers...)
 	slices.Sort(a.Brokers)
@@ -70,7 +69,7 @@ const markMoreTopics = "more topics"
 
 // Marks returns what is special about the application.
 func (a *Application) Marks() (marks []Mark) {
-	if a.Broker { // the client is another broker
+	if a.Broker {
 		marks = append(marks, Mark{Text: "broker"})
 	}
 	if len(a.OldRequests) > 0 { // request versions that Kafka 4.0 has removed

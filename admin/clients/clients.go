@@ -104,7 +104,6 @@ func liveBrokers(ctx context.Context, from kmsg.Requestor, topic string) ([]int3
 	return admin.BrokerIDs(metadata), nil
 }
 
-// newList makes one list of the reports of the brokers.
 func newList(reports []admin.Reported[clientstatus.Report], q Query, now time.Time) (*List, error) {
 	for _, r := range reports {
 		if r.Report.Denied {
@@ -117,7 +116,7 @@ func newList(reports []admin.Reported[clientstatus.Report], q Query, now time.Ti
 	l := &List{Time: now, Missing: missingBrokers(reports)}
 	for _, a := range merge(reports) {
 		switch {
-		case !q.MatchesUser(&a.Application) || !q.MatchesTopic(&a.Application): // the filter leaves it out
+		case !q.MatchesUser(&a.Application) || !q.MatchesTopic(&a.Application):
 		case a.Broker && !a.UsesTopics() && !q.Brokers: // connections between brokers are only counted; see Query.Brokers
 			l.BrokerConnections += a.Connections
 		default:

@@ -8,14 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A partitionRun sends dead letters back to their original partitions, the "targets". This file collects the letters in batches.
-// Each batch is one transaction, which also commits the "position": the offset at which the next run begins. If the user has given
-// a filter, the position stays, and the run stores its progress in the position's metadata.
+// This file collects the letters in batches. Each batch is one transaction, which also commits the position. If the user has given a
+// filter, the position stays, and the run stores its progress in the position's metadata.
 //
-// Workers with read_uncommitted also get the records of an aborted transaction, so repeating an interrupted batch would give them
-// duplicates. For such workers, a separate commit before each batch stores the "ends", the end offsets of the targets, in the
-// position's metadata. After an interruption, the next run reads the targets from these ends, and notes in p.sentBefore which letters
-// it must not send again.
+// For workers with read_uncommitted, a separate commit before each batch stores the ends in that metadata (interrupted.go).
 
 // batch is the next transaction.
 type batch struct {
@@ -71,7 +67,7 @@ func (p *partitionRun) stopIfUserMustDecide(ctx context.Context, l Letter) error
 	case l.Outcome == Old:
 		// The letter is so old that an earlier run, whose position has expired, may have sent it. Only a run that finds no position
 		// checks for old letters. So stop without a commit: with a stored position, the next run would send this letter unchecked.
-		p.sentCount -= int64(len(p.batch.records)) // the collected records were counted, but are not sent now
+		p.sentCount -= int64(len(p.batch.records))
 		return &StoppedError{l}
 	case l.Outcome == OtherTopic || l.Outcome == Superseded || l.Outcome == Undecided:
 		// The group does not read the target, or the letter could overwrite a newer value in a compacted target. The user must
@@ -84,7 +80,6 @@ func (p *partitionRun) stopIfUserMustDecide(ctx context.Context, l Letter) error
 	return nil
 }
 
-// batchIsFullFor reports whether a letter of this size must go into the next batch.
 func (p *partitionRun) batchIsFullFor(size int) bool {
 	tooManyBytes := p.batch.letterBytes > 0 && p.batch.letterBytes+size > p.batchBytesLimit()
 	return len(p.batch.letters) >= maxLetters || tooManyBytes || p.batch.endsBytes >= p.endsBytesLimit()

@@ -16,8 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// A dead letter is the copy of a record that a share group could not process. A partitionRun sends the letters of one partition
-// back to their original topics. This file handles a record that has become too large for its topic.
+// This file handles a record that has become too large for its topic.
 
 // compressor is a kgo.Compressor whose codec can change. The zero value uses snappy.
 type compressor struct{ codec atomic.Int32 }
@@ -63,7 +62,7 @@ func (p *partitionRun) commitFitting(ctx context.Context, newPosition position) 
 		for _, codec := range []record.Codec{record.Gzip, record.Zstd} {
 			again := &kgo.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value, Headers: headers}
 			if err := attempt(codec, again); !isTooLarge(err) {
-				return err // nil if the record has fitted
+				return err
 			}
 		}
 	}

@@ -14,18 +14,16 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 )
 
-// A run sends dead letters back to their original partitions, the "targets". Each transaction also commits the "position": the
-// offset in the dead letter topic at which the next run begins (p.Next). If a run is interrupted, its transaction is aborted, and the
-// position stays. But workers with read_uncommitted have got the aborted records, so these must not be sent again.
+// If a run is interrupted, its transaction is aborted, and the position (p.Next) stays. But workers with read_uncommitted have got the
+// aborted records, so these must not be sent again.
 //
-// For such workers, a run first stores the end offsets of the targets in the metadata of the position. For example, it stores the
-// end 70 of a target, writes two records there, and is killed. The next run loads the 70 into p.interruptedEnds, reads the target from
-// there on, and finds both records. A header of each names its letter. These letters go into p.sentBefore, and the run skips them.
+// For such workers, a run first stores the ends in the metadata of the position. For example, it stores the end 70 of a target, writes
+// two records there, and is killed. The next run loads the 70 into p.interruptedEnds, reads the target from there on, and finds both
+// records. A header of each names its letter. These letters go into p.sentBefore, and the run skips them.
 
 // ends has the end offsets that targets had just before a transaction wrote to them, by topic and partition.
 type ends map[string]map[int32]int64
 
-// addIfAbsent adds the end of a partition, unless the partition already has one.
 func (e ends) addIfAbsent(topic string, partition int32, offset int64) {
 	if e[topic] == nil {
 		e[topic] = map[int32]int64{}

@@ -5,8 +5,7 @@ import (
 	"math"
 )
 
-// A dead letter is the copy of a record that a queue could not process. Resending it writes the record to its original topic
-// again. If that topic is compacted, a letter has one of these outcomes:
+// A letter for a compacted target has one of these outcomes:
 //
 //   - Superseded: a later committed record has the same key, so the letter must not be sent.
 //   - Undecided: a later record has the same key, but is in or behind an open transaction.
@@ -44,7 +43,6 @@ func (h *keyHistory) watch(key []byte, offset int64) {
 	h.unseen[keyAt{sum, offset}] = true
 }
 
-// recordState says what is known about a record of the partition.
 type recordState int
 
 const (
@@ -56,7 +54,6 @@ const (
 	stateMaybeAborted
 )
 
-// see takes one record of the partition.
 func (h *keyHistory) see(key []byte, offset int64, state recordState) {
 	sum := sha256.Sum256(key)
 	last, watched := h.last[sum]
@@ -93,7 +90,7 @@ func (h *keyHistory) judge(key []byte, offset int64) Outcome {
 	switch {
 	case last.committed > offset:
 		return Superseded
-	case h.unseen[keyAt{sum, offset}]: // the original record is gone
+	case h.unseen[keyAt{sum, offset}]:
 		return Superseded
 	case last.undecided > offset:
 		return Undecided

@@ -1,15 +1,14 @@
-// Package deadletters sends the dead letters of share groups back to their topics. A dead letter ("letter") is what a broker
-// writes to a group's dead letter topic when it gives up on a record. The package is a Kafka client, and other projects cannot
-// rely on its API.
+// Package deadletters sends the dead letters of share groups back to their topics. A letter is a dead letter; package share
+// defines the words of queues. The targets of a run are the partitions to which the letters go back. The package is a Kafka
+// client, and other projects cannot rely on its API.
 //
 // Letters stay in the dead letter topic. The committed offsets of the consumer group [admin.PositionGroup], called positions,
 // say up to where they were sent back. A run of [Resender] writes the records and the position in one transaction. Thus a run
 // can end at any moment without sending a letter twice, and a new run fences an earlier one.
 //
 // That is not enough for a share group with read_uncommitted, which is the default. Its members also get the records of an
-// aborted transaction, so they would get them twice. For such a group, a run first stores the end offsets of the partitions that
-// it will write to. After an interruption, the next run reads those partitions from there on, and skips the letters whose records
-// it finds.
+// aborted transaction, so they would get them twice. For such a group, a run first stores the ends: the end offsets of its
+// targets. After an interruption, the next run reads the targets from there on, and skips the letters whose records it finds.
 package deadletters
 
 import (
@@ -63,8 +62,8 @@ type Letter struct {
 // isToBeSent reports whether the checks so far allow sending the letter. A letter gets the outcome Sent before its transaction.
 func (l Letter) isToBeSent() bool { return l.Outcome == Sent }
 
-// parse reads the headers of a letter. If the letter belongs to the group and has a copy of its record, the outcome is Sent.
-// That is provisional: later checks may replace it.
+// parse reads the headers of a letter. If the letter belongs to the group and contains its record, the outcome is Sent. That is
+// provisional: later checks may replace it.
 func parse(r *kgo.Record, group string) Letter {
 	headers := map[string]string{} // those that the broker has added
 	ownHeaderCount := 0            // the headers of the original record

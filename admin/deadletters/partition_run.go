@@ -10,11 +10,9 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 )
 
-// A dead letter, or letter, holds a record that a share group has given up. It names the partition from which that record came,
-// its "target". A run of a Resender sends letters back to their targets. This file reads the letters of one partition, and
-// gives each an Outcome.
+// This file reads the letters of one partition, and gives each an Outcome.
 //
-// The "position" is the committed offset at which the next run begins. Still, an earlier run may have sent a letter that this run reads:
+// A run begins at the position. Still, an earlier run may have sent a letter that this run reads:
 //
 //   - That run had a filter. It left the offset unchanged, and stored its filter and its progress in the position's metadata.
 //     This run ignores the letter.
@@ -22,9 +20,8 @@ import (
 //   - That run's position has expired, so nobody knows what it has sent. If there is no position, a letter that is older than the
 //     retention of offsets therefore gets the outcome Old. That stops the run, and the user must decide.
 
-// partitionRun handles the letters of one partition of the dead letter topic.
 type partitionRun struct {
-	// Resender has the options, such as Topic (the dead letter topic), and the state that the partitions share, such as seen.
+	// Resender has the options, and the state that the partitions share.
 	*Resender
 	// Span has the Partition, and the offsets from Next to End that are left to handle. If Positioned is true, an earlier run has
 	// stored a position, and Metadata is the metadata of that position.
@@ -59,7 +56,6 @@ func (p *partitionRun) run(ctx context.Context) error {
 	return nil
 }
 
-// runTo handles the letters before an offset.
 func (p *partitionRun) runTo(ctx context.Context, end int64) error {
 	err := p.Read(ctx, p.Topic, p.Partition, p.Next, end, func(records []*kgo.Record) error {
 		for _, record := range records {
@@ -116,14 +112,14 @@ func (p *partitionRun) judgeSendable(record *kgo.Record, l Letter) Outcome {
 	switch {
 	case isDuplicate:
 		return Duplicate
-	case p.sentBefore[l.Offset]: // by an interrupted run
+	case p.sentBefore[l.Offset]:
 		return SentBefore
 	case record.Key == nil && p.settings[l.Topic].compacted: // a compacted topic would refuse the record
 		return NoKey
 	case p.needsKeyLookup(record, l): // the target is compacted, and may have a newer value for the key
-		return p.histories[l.target()].judge(record.Key, l.SourceOffset) // the key's history gives Superseded, Undecided or Sent
+		return p.histories[l.target()].judge(record.Key, l.SourceOffset)
 	case record.Key != nil:
-		p.noteIfCompactionUnknown(l.Topic) // so that the user can be warned
+		p.noteIfCompactionUnknown(l.Topic)
 	}
 	return Sent
 }

@@ -7,8 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Each partition of a dead letter topic has a position: the committed offset at which the next run of the Resender begins. The
-// metadata text of that offset stores two things:
+// The metadata of a position stores two things:
 //
 //   - The progress of runs with a filter. Such a run cannot advance the position, because the other letters must stay for later runs.
 //   - The end offsets that the target partitions had before a transaction sent letters to them. After an interruption, the next run

@@ -14,13 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 )
 
-// A dead letter, or letter, is a record in a dead letter topic. It holds a record that a share group has given up, and names
-// the partition from which that record came, the target. A run reads the letters of each partition in order, and gives each an
-// Outcome. If the outcome is Sent, the letter's record goes back to its target.
-//
-// The position of a partition is the offset below which its letters are handled. It is a committed offset of a special
-// consumer group, admin.PositionGroup. The resent records and the new position are written in one transaction.
-
 // ReadFunc calls deliver with the records of a partition whose offsets are at least next and below end.
 type ReadFunc func(ctx context.Context, topic string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error
 
@@ -67,7 +60,7 @@ type Resender struct {
 	Unchecked []string
 
 	// Set by Run.
-	settings   map[string]targetSettings // of the targets, as far as they are known
+	settings   map[string]targetSettings
 	compressor compressor
 	sentCount  int64                      // the letters that are sent or in the present batch; compared with Max
 	seen       map[[sha256.Size]byte]bool // the hashes of the letters' records; see markSeen
@@ -110,7 +103,6 @@ func (r *Resender) Run(ctx context.Context) error {
 	return nil
 }
 
-// runPartitions handles the letters of one partition after the other.
 func (r *Resender) runPartitions(ctx context.Context, spans []admin.Span) error {
 	r.sentCount = 0
 	r.seen = map[[sha256.Size]byte]bool{}

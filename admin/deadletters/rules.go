@@ -8,9 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// A "letter" is a dead letter: the message that a queue (a share group) writes for a record that it has given up on. A "run"
-// of a Resender sends the letters back to their topics, and remembers how far it has come. A Filter selects the letters. This
-// file checks the options of a run, and explains its result.
+// This file checks the options of a run, and explains its result.
 
 // Check returns an error if no letter can match the filter, or if the filter conflicts with the user's choices in d.
 //
@@ -44,7 +42,7 @@ func (r *Resender) Warnings(counts map[Outcome]int64) (warnings []string) {
 		warnings = append(warnings, "this queue keeps the order of each key, but a letter becomes a new job, "+
 			"and runs after the newer jobs with its key")
 	}
-	for _, topic := range r.Unchecked { // the targets whose settings could not be read
+	for _, topic := range r.Unchecked {
 		warnings = append(warnings, "you may not read the settings of topic "+topic+"; if it is compacted, a letter can replace a newer value")
 	}
 	return warnings

@@ -9,10 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A dead letter is the copy of an original record, and is sent back to the original's partition, its target. If a compacted target
-// has got a newer value for the key since then, the letter is superseded: sending it would overwrite that value. This file finds such
-// letters in one partition of the dead letter topic. A letter whose original is gone counts as superseded too, because a tombstone
-// may have deleted its key.
+// If a compacted target has got a newer value for a key since the original record, the letter is superseded: sending it would
+// overwrite that value. This file finds such letters in one partition of the dead letter topic. A letter whose original is gone
+// counts as superseded too, because a tombstone may have deleted its key.
 
 // maxKeys is how many keys a run looks up in one pass over the targets.
 const maxKeys = 100_000
@@ -102,7 +101,7 @@ func (p *partitionRun) readHistory(ctx context.Context, target targetPartition, 
 	// The second scan uses read_uncommitted, and looks for two things:
 	//   - The records from lastStable on. They may yet be committed, and become newer values.
 	//   - The originals that the first scan has not found. They may be aborted records, which a group with read_uncommitted gets too.
-	firstStillMissing := h.firstUnseen() // math.MaxInt64 if none is missing
+	firstStillMissing := h.firstUnseen()
 	return p.scanTarget(ctx, p.Read, target, min(firstStillMissing, lastStable), end, func(r *kgo.Record) {
 		if r.Offset >= lastStable {
 			h.see(r.Key, r.Offset, stateUndecided)

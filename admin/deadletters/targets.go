@@ -15,13 +15,11 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/explain"
 )
 
-// A letter is a record in a dead letter topic: the copy of a record that a share group (a queue) has given up. A Resender sends
-// each letter back to the topic of that original record, its target. This file has what the Resender knows about the targets.
+// This file has what the Resender knows about the targets.
 //
 // In a compacted target, a letter could overwrite a newer value of its key. So the Resender first looks for newer values there, unless
 // the user turns that check off with SendSuperseded.
 
-// targetSettings are the settings of a topic that gets letters back.
 type targetSettings struct {
 	maxMessageBytes int // 0 if it is not known
 	compacted       bool
@@ -81,7 +79,6 @@ type targetPartition struct {
 	partition int32
 }
 
-// target returns the partition that the letter's original came from, and that the letter goes back to.
 func (l Letter) target() targetPartition { return targetPartition{l.Topic, l.SourcePartition} }
 
 // groupReads reports whether the share group reads a partition. Only such a partition may get letters back.

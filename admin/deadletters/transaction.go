@@ -15,10 +15,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// A Resender sends the dead letters of a share group back to their original topics. It tracks how far it has come with a
-// "position": an offset in the dead letter topic, which it commits for a consumer group of its own, admin.PositionGroup. The
-// records and the position are written in one transaction, so that no letter is resent twice.
-
 // ProducerOptions returns the options for the client in Resender.Producer.
 func (r *Resender) ProducerOptions() []kgo.Opt {
 	// These version limits keep the client on the transaction protocol from before KIP-890. kgo commits offsets only for members

@@ -28,7 +28,6 @@ func ACLRequests(all []admin.ACL, size int) (requests [][]admin.ACL) {
 	return requests
 }
 
-// groupByPattern returns the patterns in the order of their first ACLs, and the ACLs of each.
 func groupByPattern(all []admin.ACL) (patterns []acl.Pattern, byPattern map[acl.Pattern][]admin.ACL) {
 	byPattern = map[acl.Pattern][]admin.ACL{}
 	for _, a := range all {
@@ -98,7 +97,6 @@ func withoutACLs(all, drop []admin.ACL) []admin.ACL {
 	return lists.WithoutFunc(all, func(a admin.ACL) bool { return dropped[a.Binding()] })
 }
 
-// splitACLs divides all into the ACLs that are also in chosen, and the others.
 func splitACLs(all, chosen []admin.ACL) (inChosen, others []admin.ACL) {
 	others = withoutACLs(all, chosen)
 	return withoutACLs(all, others), others

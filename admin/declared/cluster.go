@@ -17,10 +17,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A user declares topics, queues (share groups), ACLs and quotas in a File. The functions here read the present state of these
-// things from the brokers. A "plan" then lists the changes that make the cluster match the File, and an "export" writes the
-// present state as a new File.
-
 // Cluster is the present state of a cluster, as far as a plan or an export needs it. A topic that was asked for is missing
 // only if the brokers have said that it does not exist.
 type Cluster struct {
@@ -93,7 +89,7 @@ func (c *Cluster) readTopicDefaults(ctx context.Context, client *kgo.Client, nam
 	if len(missing) == 0 {
 		return
 	}
-	ctx, cancel := admin.WarningContext(ctx) // a short timeout, because the defaults only serve warnings
+	ctx, cancel := admin.WarningContext(ctx)
 	defer cancel()
 	// The defaults come from validating the creation of a topic. Any missing name will do; Min only makes the choice repeatable.
 	c.topicDefaults = admin.ReadTopicDefaults(ctx, kadm.NewClient(client), slices.Min(missing))

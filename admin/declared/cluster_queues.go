@@ -13,7 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
 
-// presentQueue is a queue (a share group) as the cluster has it now.
 type presentQueue struct {
 	kind       string // the type of the group; "" if it does not exist
 	hasWorkers bool
@@ -24,7 +23,6 @@ type presentQueue struct {
 	probed *probedQueue
 }
 
-// readQueues returns an entry for each name.
 func readQueues(ctx context.Context, client *kgo.Client, names []string) (map[string]presentQueue, error) {
 	if len(names) == 0 {
 		return nil, nil
@@ -45,7 +43,6 @@ func readQueues(ctx context.Context, client *kgo.Client, names []string) (map[st
 // queuesPerStep is how many queues are read between two reports of progress. Each needs a request for its offsets.
 const queuesPerStep = 200
 
-// addQueues describes the named groups, and adds them to queues.
 func addQueues(
 	ctx context.Context, client *kgo.Client, names []string, configs map[string]admin.ConfigValues, queues map[string]presentQueue,
 ) error {

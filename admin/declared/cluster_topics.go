@@ -35,8 +35,8 @@ type presentTopic struct {
 	restored   diagnose.RestoredTopic // why the topic waits for an operator after "gracchus restore", if it does
 }
 
-// isRelay reports whether it is a relay topic: one whose records the brokers pass on to other topics. Brokers list the settings of
-// relayconfig only for these topics, so it is enough to look for one of them.
+// isRelay reports whether it is a relay topic. Brokers list the settings of relayconfig only for these topics, so it is enough to
+// look for one of them.
 func (t presentTopic) isRelay() bool { return t.config[relayconfig.FailedTopic].Name != "" }
 
 func (t presentTopic) isOrdinary() bool { return !t.isRelay() }

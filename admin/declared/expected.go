@@ -10,9 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// Expected tracks the steps of a plan that have been taken. A plan makes the cluster match a file that declares topics, queues
-// (share groups), ACLs and quotas. Brokers learn of changes with a delay. So before the next step, checks make sure that each
-// broker shows the changes of the earlier steps.
+// Expected tracks the steps of a plan that have been taken. Brokers learn of changes with a delay. So before the next step,
+// checks make sure that each broker shows the changes of the earlier steps.
 type Expected struct {
 	plan       *Plan
 	acls       map[acl.Binding]admin.ACL // the ACLs that the principals named in the file have after the steps so far
@@ -74,7 +73,7 @@ func (e *Expected) Add(s Step) {
 		}
 		e.checks = append(e.checks, settingsCheck(kmsg.ConfigResourceTypeGroupConfig, settings))
 	}
-	for chunk := range slices.Chunk(s.Streams, resourcesPerCheck) { // the groups of Kafka Streams applications
+	for chunk := range slices.Chunk(s.Streams, resourcesPerCheck) {
 		settings := map[string]Settings{}
 		for _, g := range chunk {
 			settings[g.Name] = g.Settings

@@ -14,11 +14,7 @@ import (
 )
 
 // Brokers learn of changes with a delay. The checks in this file find out whether one broker has caught up.
-//
-// Each check is an [admin.BrokerCheck]. Its function Lacks returns a change that the broker does not show yet, or "". Its field
-// Entries estimates the size of the broker's response.
 
-// partitionsCheck looks for the new partitions of topics, and for their leaders.
 func partitionsCheck(topics []TopicChange) admin.BrokerCheck {
 	var names []string
 	entries := 0
@@ -106,7 +102,6 @@ func (s SettingChange) isShownBy(v admin.ConfigValue) bool {
 	return isOwn(v) && hasValue(v, *s.After)
 }
 
-// quotasCheck looks for the new values of quotas.
 func quotasCheck(changes []QuotaChange) admin.BrokerCheck {
 	return admin.BrokerCheck{Entries: len(changes), Lacks: func(ctx context.Context, broker kmsg.Requestor) (string, error) {
 		all, err := admin.FindQuotas(ctx, broker)
@@ -121,7 +116,7 @@ func quotasCheck(changes []QuotaChange) admin.BrokerCheck {
 			for _, s := range c.Settings {
 				value, isSet := present[c.Entity.String()][s.Name]
 				var isShown bool
-				if s.After == nil { // the change deletes the quota
+				if s.After == nil {
 					isShown = !isSet
 				} else {
 					isShown = isSet && admin.FormatQuota(value) == *s.After

@@ -19,8 +19,6 @@ import (
 
 // Export returns a YAML file that declares the cluster, from the result of [ReadAll]. The warnings say what the file lacks, or why
 // it cannot be applied.
-//
-// In the file, a queue is a share group, and a relay topic is a topic that passes its records on to other topics.
 func Export(ctx context.Context, c *Cluster) (data []byte, warnings []string, err error) {
 	e := exporter{partWriter: newPartWriter(ctx)}
 	if c.rules.Set != nil {
@@ -59,7 +57,6 @@ func Export(ctx context.Context, c *Cluster) (data []byte, warnings []string, er
 	return data, e.warnings, nil
 }
 
-// exporter writes a file, and collects its warnings.
 type exporter struct {
 	// partWriter has addEntry, addItem and finish. It encodes in parts, because a tree of YAML takes 300 times the memory of its text.
 	*partWriter
@@ -73,7 +70,6 @@ func (e *exporter) hasBrokenReference(c *Cluster) bool {
 	return NewPlan(e.referrers, c).Differs()
 }
 
-// addTopics adds the topics that belong in a section.
 func (e *exporter) addTopics(section string, c *Cluster, belongs func(presentTopic) bool) {
 	for name, t := range sorted(c.topics) {
 		if belongs(t) {
@@ -97,8 +93,8 @@ func (e *exporter) exportableSettings(resource string, present admin.ConfigValue
 	return values
 }
 
-// topic returns the entry of a topic. A relay topic has one setting for each topic to which it passes records. These settings go
-// under "routes". Settings that every entry in the section "relays" gets by default are left out.
+// topic returns the entry of a topic. A relay topic has one setting for each topic to which it forwards records. These settings
+// go under "routes". Settings that every entry in the section "relays" gets by default are left out.
 func (e *exporter) topic(name string, t presentTopic) *yaml.Node {
 	n := newMap()
 	routes := newMap()
@@ -119,7 +115,6 @@ func (e *exporter) topic(name string, t presentTopic) *yaml.Node {
 	return n
 }
 
-// queue returns the entry of a queue.
 func (e *exporter) queue(name string, q presentQueue) *yaml.Node {
 	values := e.exportableSettings("queue "+name, q.config, groupconfig.IsSetting)
 	maps.DeleteFunc(values, func(setting, _ string) bool { return groupconfig.IsStreamsSetting(setting) }) // the queue ignores them

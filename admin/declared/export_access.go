@@ -11,7 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file exports ACLs and quotas as nodes of YAML. put adds a key and its value to a map node.
+// This file exports ACLs and quotas as nodes of YAML.
 
 // aclLines groups ACLs by principal, and then into the lines of the file. A line has the ACLs of one resource and one host.
 // Principals and lines are sorted.

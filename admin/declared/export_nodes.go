@@ -46,7 +46,6 @@ func newValue(value string) *yaml.Node {
 	return newText(value)
 }
 
-// newWords returns a list on one line.
 func newWords(words []string) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
 	for _, word := range words {

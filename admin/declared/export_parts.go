@@ -40,8 +40,8 @@ type partWriter struct {
 	lineCount int     // the number of lines in out
 	err       error   // the errors of the YAML encoder
 	mistakes  []error // the errors that Parse would find in the file; Export turns them into a warning
-	// referrers collects the entries that refer to topics: queues (share groups), and relay topics, which pass their records on to
-	// other topics. The topics referred to can be in other parts, so Export checks these references at the end.
+	// referrers collects the entries that refer to topics: queues and relay topics. The topics referred to can be in other parts,
+	// so Export checks these references at the end.
 	referrers *File
 }
 
@@ -49,12 +49,10 @@ func newPartWriter(ctx context.Context) *partWriter {
 	return &partWriter{ctx: ctx, root: newMap(), referrers: newFile("the file")}
 }
 
-// addEntry adds a name and its value to the map of a section.
 func (w *partWriter) addEntry(section, name string, value *yaml.Node) {
 	put(w.next(yaml.MappingNode, section), name, value)
 }
 
-// addItem adds an item to the list at a path of keys.
 func (w *partWriter) addItem(keys []string, item *yaml.Node) {
 	list := w.next(yaml.SequenceNode, keys...)
 	list.Content = append(list.Content, item)
@@ -67,7 +65,6 @@ func (w *partWriter) next(kind yaml.Kind, keys ...string) *yaml.Node {
 	if isFull := w.entries > 0 && w.entries%entriesPerPart == 0; isFull {
 		w.flush()
 		progress.Report(w.ctx, progress.Step{What: "writing entries", Done: w.entries})
-		// The new part has an empty tree, so it must repeat the shared keys.
 		keysInTree = 0
 		w.repeatedKeys = sharedKeys
 	}
@@ -145,7 +142,6 @@ func (w *partWriter) check(part []byte) {
 	}
 }
 
-// finish returns the file.
 func (w *partWriter) finish() ([]byte, error) {
 	w.flush()
 	return w.out.Bytes(), w.err

@@ -1,12 +1,16 @@
-// Package declared compares a cluster with a file that declares its topics, queues, relay topics, ACLs and quotas,
-// its rules for topics, and the settings of its streams groups. A queue is a share group, and a relay topic is a topic whose records
-// the brokers copy to other topics. docs/reference/apply.md describes the file.
+// Package declared compares a cluster with a file that declares its topics, queues, relay topics, ACLs and quotas, its rules for
+// topics, and the settings of its streams groups. Package admin says where the words of these subjects are defined.
+// docs/reference/apply.md describes the file.
 //
 // [Parse] reads the file, and [Read] asks the cluster. [NewPlan] and [Export] work only on what Parse and Read have returned.
 // The package changes nothing: cli/apply carries out a plan.
 //
-// A file owns what it names: all settings of a topic, a queue or a rule, all ACLs of a principal, and all quotas of an
-// entity. Everything else stays as it is. So each team can have its own file, and no state is stored between runs.
+// A file owns what it names: all settings of a topic, a queue or a rule, all ACLs of a principal, and all quotas of an entity.
+// Everything else stays as it is. So each team can have its own file, and no state is stored between runs. ¶ The package uses these
+// words: • A plan lists the changes that make the cluster match a file. An export writes the present state as a new file. • The
+// author is the user who applies a file. • A grant is an Allow ACL, and a denial is a Deny ACL. • A file implies the topics and
+// settings that a plan adds although the file does not state them, such as a queue's dead letter topic and a long lock duration. • A
+// colocated topic is created with the partition leaders of another topic, its model.
 package declared
 
 import (
@@ -51,7 +55,6 @@ type queue struct {
 	statedOrImplied map[string]string // also those that a queue gets if the file lacks them; see queues.Defaults
 }
 
-// deadLetterTopic returns the queue's dead letter topic, or "".
 func (q queue) deadLetterTopic() string { return q.statedOrImplied[groupconfig.DeadLetterTopic] }
 
 // waits returns the queue's list of pauses between the deliveries of a record that fails.
@@ -79,7 +82,6 @@ func newFile(name string) *File {
 	}
 }
 
-// errorf returns an error about a line of the file.
 func (f *File) errorf(line int, format string, args ...any) error {
 	return fmt.Errorf("%s:%d: %w", f.name, f.linesBefore+line, fmt.Errorf(format, args...))
 }
@@ -106,7 +108,7 @@ func isTemporary(name string) bool {
 }
 
 // isTopicSetting reports whether a file may give a topic this setting. This release must know the setting, and it must not be
-// one that makes the topic a mirrored copy of another cluster's topic.
+// one that makes the topic a mirror's copy.
 func isTopicSetting(name string) bool {
 	if !strings.HasPrefix(name, relayconfig.Prefix) {
 		return config.IsTopicConfig(name) && !mirrorconfig.IsTopicSetting(name)
@@ -124,7 +126,6 @@ func merged(first, second map[string]string) map[string]string {
 	return all
 }
 
-// sorted iterates over a map in the order of its keys.
 func sorted[V any](m map[string]V) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
 		for _, key := range slices.Sorted(maps.Keys(m)) {

@@ -4,13 +4,11 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file lists the rights that the author, the user who applies a file, needs for the plan. A queue is a share group. A relay topic
-// has routes, along which the brokers pass its records on to target topics.
+// This file lists the rights that the author needs for the plan.
 //
 // The list only serves to order the plan's ACLs: one that gives the author a listed right may have to come early, and one that takes
 // it away must come late. So where either of two rights is enough, the list has both.
 
-// right is an operation on one resource.
 type right struct {
 	resource          acl.Pattern
 	operation         acl.Operation

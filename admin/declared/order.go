@@ -10,8 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// A Plan has the changes that make a cluster match a file. This file divides them into steps, in a safe order. The author is the user
-// who applies the file. A grant is an Allow ACL, and a denial is a Deny ACL.
+// This file divides the changes of a Plan into steps, in a safe order.
 //
 // With allow.everyone.if.no.acl.found, a resource without ACLs is open to everybody. Its first ACL, even a grant, closes it to all
 // others. So a "closing" step adds all ACLs of such a resource at once, both grants and denials.
@@ -96,7 +95,7 @@ func (p *Plan) Order(ownGrants []admin.ACL) []Step {
 	case closingIsGuess && closingCanWait:
 		// If the guess is wrong, the grants in the closing steps are what lets an application in. Its topics must be ready by then.
 		steps = slices.Concat(acls.denials, resources, acls.closing, acls.rest)
-	default: // the usual order
+	default:
 		steps = slices.Concat(restrictions, resources, acls.rest)
 	}
 	// Each step waits for the one before it. The first step may depend on ACLs that an interrupted run has written a moment ago,

@@ -8,8 +8,7 @@ import (
 )
 
 // This file finds an order in which a set of ACLs can be added, or removed, so that no client gains or loses a permission temporarily.
-// A grant is an Allow ACL, and a denial is a Deny ACL. A resource pattern is "wider" than those that it includes: the prefix "a" is
-// wider than the topic "ab".
+// A resource pattern is "wider" than those that it includes: the prefix "a" is wider than the topic "ab".
 
 // addition is a safe order for adding ACLs. Its fields are the steps, in order. The first three add ACLs, and the last removes some.
 //

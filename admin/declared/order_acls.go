@@ -9,11 +9,11 @@ import (
 )
 
 // A run of "gracchus apply" changes the cluster's ACLs in several steps. Their order has this guarantee: whatever is allowed both before
-// and after the run is allowed at every moment, and likewise whatever is denied. A grant is an Allow ACL, and a denial a Deny ACL.
+// and after the run is allowed at every moment, and likewise whatever is denied.
 //
 //  1. Add the new denials.
 //  2. Close resources: give those that have no ACL all their new ACLs at once.
-//  3. Add the grants that the author, the user who starts the run, needs for it.
+//  3. Add the grants that the author needs for the run.
 //  4. Add the other grants.
 //  5. Remove the old grants.
 //  6. Open resources: take all ACLs at once from those that keep none.

@@ -9,11 +9,10 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file makes sure that the author, the user who applies a file, has the permissions for each step of the plan. The plan's
-// own ACLs may give these permissions, or take them away. A "grant" is an Allow ACL.
+// This file makes sure that the author has the permissions for each step of the plan. The plan's own ACLs may give these
+// permissions, or take them away.
 //
-// An accessState has the cluster's present ACLs. If HasPolicyAndAuthor is true, the brokers have also reported the authorizer's
-// settings (the "policy"), and who the author is.
+// If HasPolicyAndAuthor is true, the brokers have reported the authorizer's settings (the "policy"), and who the author is.
 
 // OwnGrants returns the new grants that give the author a right which the plan needs. Call it only if the brokers have
 // refused a change for lack of a right. These grants are then added before the other changes.
@@ -29,7 +28,7 @@ func (p *Plan) OwnGrants() []admin.ACL {
 		// A grant may name the resource itself, a prefix of its name, or the wildcard.
 		for _, pattern := range append(slices.Collect(widerPatterns(r.resource)), r.resource) {
 			for _, a := range grants[pattern] {
-				b := a.Binding() // the same ACL in parsed form
+				b := a.Binding()
 				if s.mayAddFirst(a, r) && acl.SetOf(b.Operation).Has(r.operation) {
 					isOwnGrant[b] = true
 				}
@@ -67,7 +66,6 @@ func (s accessState) removesRights(steps []Step, rights []right) bool {
 	return slices.ContainsFunc(rights, func(r right) bool {
 		// The author also describes the resource, to check that the brokers show the change.
 		needed := acl.SetOf(r.operation, acl.Describe, acl.DescribeConfigs)
-		// The sets of operations are bit masks, so &^ leaves those that are allowed before, but not after.
 		lost := before.Allowed(r.resource.Type, r.resource.Name) &^ after.Allowed(r.resource.Type, r.resource.Name)
 		return lost&needed != 0
 	})

@@ -6,12 +6,9 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
-// This file orders the changes of topics and queues (share groups). Two kinds of topics depend on others:
-//
-//   - A relay topic copies its records to other topics, its targets.
-//   - A colocated topic is created with the leaders of another topic, its model (NewTopic.LeadersOf).
+// This file orders the changes of topics and queues. A relay topic depends on its targets, and a colocated topic on its model
+// (NewTopic.LeadersOf).
 
-// resourceSteps orders the changes of topics, queues and quotas.
 func (p *Plan) resourceSteps() []Step {
 	// The steps, in the order in which they are taken.
 	var (

@@ -20,15 +20,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file parses the file of "gracchus apply", which declares what a cluster should have. A queue is a share group. A relay
-// topic is a topic whose records the brokers copy to other topics, as its routes say.
-//
-// The type reader has these methods. Each takes a YAML node, and then a string that names the node in error messages.
-//   - fields reads a map with fixed keys, and returns its values by key. Any other key is an error.
-//   - entries reads a map with any keys, and returns its pairs.
-//   - text reads a single value.
-//
-// The method fail records an error. The reading goes on afterwards, so that one run reports up to maxErrors errors.
+// This file parses the file of "gracchus apply", which declares what a cluster should have.
 
 // Parse reads a file in YAML or JSON, and makes the checks that need no cluster. It returns the errors joined. Each begins
 // with the file's name and the line.
@@ -40,7 +32,6 @@ func Parse(name string, data []byte) (*File, error) {
 	return f, nil
 }
 
-// parse adds what data declares.
 func (f *File) parse(data []byte) error {
 	root, err := f.decode(data)
 	if err != nil {
@@ -73,10 +64,10 @@ func (f *File) parse(data []byte) error {
 }
 
 func (r *reader) topicName(n *yaml.Node) string {
-	name, ok := r.text(n, "the name of a topic") // if ok is false, r.text has recorded the error
+	name, ok := r.text(n, "the name of a topic")
 	if err := protocol.ValidateTopicName(name); ok && err != nil {
 		r.fail(n, "%.300q is not accepted as the name of a topic: %w", name, err)
-	} else if protocol.IsOwnTopic(name) { // an internal topic
+	} else if protocol.IsOwnTopic(name) {
 		r.fail(n, "topic %s belongs to the brokers; remove it from the file", name)
 	}
 	return name
@@ -147,7 +138,7 @@ func checkRelaySetting(name, value string) error {
 	// Check this value alone, so that an error gets the line number of this setting. relayconfig.Parse accepts only a complete
 	// configuration, so the value is put among valid defaults. The maximum delay is an upper limit for other settings. It is
 	// made huge here, so that it causes no error. reader.relay later checks the topic's real combination of settings.
-	const longestDelayMS = math.MaxInt64 / 4 // the longest duration that relayconfig accepts
+	const longestDelayMS = math.MaxInt64 / 4
 	alone := merged(relays.Defaults("any"), map[string]string{relayconfig.MaxDelayMS: strconv.FormatInt(longestDelayMS, 10)})
 	alone[name] = value
 	_, err := relayconfig.Parse(alone)

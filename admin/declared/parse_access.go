@@ -20,11 +20,7 @@ import (
 //	quotas:
 //	  - user: shop
 //	    config: {producer_byte_rate: 10485760}
-//
-// The methods of reader collect errors in r.errs and go on, so that the user sees up to maxErrors mistakes at once.
-// Methods such as r.list, r.text and r.flag take a YAML node, and a name for that node in error messages.
 
-// resourceKeys returns the YAML keys for the types of resources, such as topic and group, sorted.
 func resourceKeys() (keys []string) {
 	for _, t := range acl.ResourceTypes {
 		keys = append(keys, admin.ResourceTypeName(t))
@@ -116,7 +112,6 @@ var entityKeys = []struct{ kind, named, byDefault string }{
 	{admin.QuotaUser, "user", "defaultUser"}, {admin.QuotaClient, "client", "defaultClient"}, {admin.QuotaIP, "ip", "defaultIp"},
 }
 
-// quotas adds the quotas to the file.
 func (r *reader) quotas(section *yaml.Node) {
 	if isNull(section) {
 		return

@@ -8,9 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
-// Plan has the changes that make a cluster match a file, in which the user declares topics, groups, quotas and ACLs.
-//
-// A queue is a share group. A relay topic is a topic whose records the brokers copy to other topics, its targets.
+// Plan has the changes that make a cluster match a file.
 type Plan struct {
 	Rules               []RuleChange
 	RuleBroker          int32      // a broker that checks the changes of Rules
@@ -78,7 +76,7 @@ func NewPlan(f *File, c *Cluster) *Plan {
 	p.planStreams()
 	p.planQuotas()
 	p.planACLs()
-	p.warnOfRestore() // about topics that wait for the operator's decision after a restore from a backup
+	p.warnOfRestore()
 	p.mergeRepetitions()
 	return p.Plan
 }
@@ -165,7 +163,6 @@ func (p *Plan) WithoutNewTargets(t TopicChange) TopicChange {
 // ACLs are applied.
 func (p *Plan) access() accessState { return accessState{p.cluster.acls, p.cluster.authorizer} }
 
-// planner fills a plan.
 type planner struct {
 	*Plan
 	wanted map[string]topic // the topics that the file declares, and those that it implies, such as a queue's dead-letter topic
@@ -173,7 +170,6 @@ type planner struct {
 	repeated map[warningKey]repetitions
 }
 
-// maxNames limits the names in a warning.
 const maxNames = 5
 
 func (p *planner) refuse(line int, format string, args ...any) {

@@ -12,8 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// The planner compares the quotas and ACLs that the user's file declares (p.file) with those of the cluster (p.cluster), and adds
-// the differences to its embedded Plan. A file declares all ACLs of each principal that it names. The ACLs of other principals stay.
+// A file declares all ACLs of each principal that it names. The ACLs of other principals stay.
 
 // planQuotas plans the changes of quotas. For an entity in the file, a quota that the file does not set is removed.
 func (p *planner) planQuotas() {
@@ -44,7 +43,6 @@ func (p *planner) planQuotas() {
 	}
 }
 
-// aclDifferences is what a file changes in the ACLs of a cluster.
 type aclDifferences struct {
 	added   []rule // each is an ACL with its line in the file
 	removed []admin.ACL

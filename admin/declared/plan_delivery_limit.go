@@ -5,8 +5,8 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
-// This file plans the delivery limit of a queue (a share group). The queue's waits are the pauses between the deliveries of a record
-// that fails. Three waits need a limit of four. The first case that applies gives the limit:
+// This file plans the delivery limit of a queue. The queue's waits are the pauses between the deliveries of a record that fails.
+// Three waits need a limit of four. The first case that applies gives the limit:
 //
 //  1. The user's file states a limit: that limit.
 //  2. The queue already runs with the file's waits and the brokers' default limit: that default, as with the queue commands.

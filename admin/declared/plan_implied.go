@@ -11,12 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 )
 
-// The file of "gracchus apply" declares topics and queues (share groups). It also implies topics that it need not declare:
-//
-//   - A queue's dead letter topic, which gets the records that the queue gives up.
-//   - The failed topic and the check topic of a relay topic. A relay topic passes its records on to other topics, its targets.
-//     The failed topic gets what cannot be passed on, and the check topic gets a reminder if a producer has neither committed
-//     nor rolled back a message that the relay topic holds back.
+// A file implies these topics: a queue's dead letter topic, and the failed topic and the check topic of a relay topic.
 //
 // The "sources" of an implied topic are the topics whose records it gets. A new implied topic is made as durable as its sources.
 
@@ -74,7 +69,7 @@ func (p *planner) newImpliedTopic(name string, sources []string) topic {
 		return topic{replicas: safest.Replicas, config: inheritedSettings(name, safest, safest.Replicas)}
 	}
 	// All sources are new, and get the brokers' default number of replicas. So does the implied topic.
-	isOfRelay := len(sources) > 0 && relayconfig.Enabled(p.file.topics[sources[0]].config) // relay topics come first in sources
+	isOfRelay := len(sources) > 0 && relayconfig.Enabled(p.file.topics[sources[0]].config)
 	if isOfRelay {
 		// Give the topic the same settings as "gracchus relay" would. That command does not know the default number of replicas.
 		return topic{config: inheritedSettings(name, safest, unknownReplicas)}
@@ -91,8 +86,8 @@ func (p *planner) plannedDurability(names []string, definitions map[string]topic
 	}
 	all := map[string]copytopic.Topic{}
 	for _, name := range names {
-		present, exists := p.cluster.topics[name] // the topic as it is now
-		t, declared := p.file.topics[name]        // the topic as it is to become
+		present, exists := p.cluster.topics[name]
+		t, declared := p.file.topics[name]
 		switch {
 		case exists && !declared: // it keeps its settings
 			t.config = ownValues(present.config)

@@ -6,8 +6,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/queues"
 )
 
-// A queue (a share group) can give some of its topics priority over others. Each broker applies the priority only among the partitions
-// that it leads, so these topics need the same leaders. This file plans the leaders of such topics if they are new.
+// A queue can give some of its topics priority over others. Each broker applies the priority only among the partitions that it leads,
+// so these topics need the same leaders. This file plans the leaders of such topics if they are new.
 
 // leaderModels maps each new topic of a queue with a priority to its model: the topic whose partition leaders it must share.
 //
@@ -22,7 +22,7 @@ func (p *planner) leaderModels() map[string]string {
 		// LeaderModel picks the queue's most urgent placed topic, or else its first topic by name. Earlier queues in this loop
 		// may have placed some of the topics.
 		candidate := q.asPlanned(name).LeaderModel(isPlaced)
-		if candidate == "" { // the queue has no priority
+		if candidate == "" {
 			continue
 		}
 		model := cmp.Or(models[candidate], candidate) // if an earlier queue has given the candidate a model, use that one

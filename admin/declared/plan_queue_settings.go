@@ -8,10 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
-// This file plans the settings of a queue (a share group). The type queue is its entry in the user's file, and presentQueue is its
-// state in the cluster. Besides the settings that the entry states, the plan writes implied ones, such as a long lock duration.
+// Besides the settings that a queue's entry states, the plan writes implied ones, such as a long lock duration.
 
-// queueSettings returns the changes that give a queue its stated and implied settings. It adds the warnings about them.
 func (p *planner) queueSettings(name string, q queue) Settings {
 	present := p.cluster.queues[name]
 	wanted := q.wantedSettings(present)

@@ -9,11 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// This file plans the changes that make the cluster's queues (share groups) match a file which declares them.
-//
-// The type queue is an entry of that file. Its field statedOrImplied has its settings: those in the file, and the defaults that the
-// plan adds. A presentQueue is the group of the same name as the cluster has it now. Its kind is "" if there is no such group.
-// "Workers" are a queue's consumers, and "letters" are its dead letters.
+// The type queue is an entry of the file, and a presentQueue is the group of the same name as the cluster has it now.
 
 // planQueues plans each queue of the file. It also warns if the new settings would send dead letters round in a loop.
 func (p *planner) planQueues() {
@@ -32,7 +28,6 @@ func (p *planner) planQueues() {
 	p.Warnings = append(p.Warnings, queues.LoopWarnings(redirected, others)...)
 }
 
-// planQueue adds the changes of one queue to the plan, or refuses the queue.
 func (p *planner) planQueue(name string, q queue) {
 	present := p.cluster.queues[name]
 	if present.kind != "" && present.kind != admin.ShareGroup {
@@ -90,7 +85,7 @@ func (q queue) redirectsLetters(present presentQueue) bool {
 func (p *planner) reviewQueue(q queue, change QueueChange) {
 	present := p.cluster.queues[change.Name]
 	planned := q.asPlanned(change.Name)
-	newValues, _ := change.Settings.Split() // the second result has the settings to delete
+	newValues, _ := change.Settings.Split()
 	p.warnAbout("queue", change.Name, planned.UnreadTopicWarnings()...)
 	// A queue can prefer some of its topics to others. That priority works only if the topics have the same leaders, because each
 	// broker applies it only among the partitions that it leads.
@@ -126,7 +121,6 @@ func (q queue) settings() groupconfig.Queue {
 	return groupconfig.DefaultBroker().Settings(q.statedOrImplied).Queue
 }
 
-// without returns the names that are not in sortedList.
 func without(names, sortedList []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		_, found := slices.BinarySearch(sortedList, name)

@@ -5,8 +5,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 )
 
-// reviewRelays adds warnings to the plan of "gracchus apply", about the relay topics that it creates or changes. A relay topic
-// passes its records on to target topics, along routes that are among its settings.
+// reviewRelays adds warnings about the relay topics that the plan creates or changes.
 func (p *planner) reviewRelays() {
 	for _, t := range p.NewTopics {
 		if t.Relay {

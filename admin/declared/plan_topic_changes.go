@@ -12,10 +12,10 @@ import (
 )
 
 // planTopicChange plans the changes that make an existing topic match t, its entry in the user's file. The file may also only imply
-// the topic, as it does with a queue's dead letter topic. A relay topic is one whose records the brokers pass on to other topics.
+// the topic, as it does with a queue's dead letter topic.
 func (p *planner) planTopicChange(name string, t topic) {
 	present := p.cluster.topics[name]
-	_, declared := p.file.topics[name] // false if the file only implies the topic
+	_, declared := p.file.topics[name]
 	change := TopicChange{
 		Name:             name,
 		Relay:            relayconfig.Enabled(t.config),
@@ -34,7 +34,7 @@ func (p *planner) planTopicChange(name string, t topic) {
 	}
 	p.checkSize(name, t, present)
 	// If the file manages a setting and leaves it out, the setting is deleted. The file manages no settings of a topic that it only
-	// implies. Nor does it if a mirror copies the topic, and its settings, from another cluster.
+	// implies. Nor does it if a mirror copies the topic and its settings.
 	isMirrored := mirrorconfig.State(present.config.Text(mirrorconfig.TopicState)).IsCopy()
 	isManaged := func(setting string) bool { return declared && !isMirrored && t.managesSetting(setting) }
 	change.Settings = compare(present.config, t.config, isManaged)

@@ -11,14 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file plans the topic changes that make a cluster match a file, in which the user declares topics. p.cluster has the
-// present topics. p.wanted has those that the file declares, and those that it implies, such as the dead letter topic of a
-// queue. A queue is a share group. A relay topic is a topic whose records the brokers pass on to other topics.
-// p.refuse records an error at a line of the file, which keeps the plan from running.
-
-// planTopics plans the creation of the wanted topics that are missing, and the changes of those that exist.
 func (p *planner) planTopics() {
-	// A "colocated" topic must get the same partition leaders as another topic, its "model". models has the model of each.
 	models := p.leaderModels()
 	byMetricName := map[string]string{}
 	var colocated, relays []NewTopic

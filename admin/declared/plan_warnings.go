@@ -15,7 +15,6 @@ const maxRepetitions = 3
 // warningKey identifies the warnings that differ only in the name of their resource.
 type warningKey struct{ kind, withoutName string }
 
-// repetitions are the warnings with one key.
 type repetitions struct {
 	indexes []int    // in Plan.Warnings
 	names   []string // of their resources

@@ -12,9 +12,9 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
 
-// A File declares the wanted state of a cluster, and Cluster is its present state. For a queue (a share group), the file also
-// implies settings that it does not list: the defaults of queues, and a delivery limit that is high enough for the queue's retries.
-// The brokers may refuse these values. To "probe" is to find out which values they accept, by validating changes without storing them.
+// For a queue, a file implies settings that it does not list: the defaults of queues, and a delivery limit that is high enough for the
+// queue's retries. The brokers may refuse these values. To "probe" is to find out which values they accept, by validating changes
+// without storing them.
 
 // probedQueue has the settings and the delivery limit that a file implies for a queue, reduced to what the brokers accept.
 type probedQueue struct {

@@ -41,7 +41,6 @@ type ruleReader struct {
 	nodes    map[string]*yaml.Node // the place of each setting
 }
 
-// topicRules reads the section "rules" and the name pattern.
 func (r *reader) topicRules(section, namePattern *yaml.Node) {
 	count := 0
 	for _, e := range r.entries(section, rulesKey) {

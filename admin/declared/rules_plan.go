@@ -33,7 +33,6 @@ type RuleChange struct {
 // IsNamePattern reports whether the change is about the name pattern.
 func (c RuleChange) IsNamePattern() bool { return c.Name == namePatternEntry }
 
-// creationDefaults is what a new topic gets from the controller.
 type creationDefaults struct {
 	partitions, replicas int
 	config               map[string]string

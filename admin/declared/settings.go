@@ -64,10 +64,10 @@ func compare(present admin.ConfigValues, wanted map[string]string, managedByFile
 	}
 	for name, v := range present {
 		if _, named := wanted[name]; named {
-			continue // handled above
+			continue
 		}
 		if isOwn(v) && managedByFile(name) && !isTemporary(name) {
-			add(name, nil) // deletes it
+			add(name, nil)
 		}
 	}
 	slices.SortFunc(changes, func(a, b SettingChange) int { return strings.Compare(a.Name, b.Name) })

@@ -11,17 +11,12 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
-// A YAML file declares the wanted state of a cluster. This file handles its section "streams", which has the settings of the groups
-// of Kafka Streams applications. A reader parses the file, a Cluster has the present state, a planner lists the changes between
-// the two, and an exporter writes the present state as a new file.
-
 // StreamsChange changes the settings of a streams group. The group need not exist yet: only its application can create it.
 type StreamsChange struct {
 	Name     string
 	Settings Settings
 }
 
-// streamsGroup returns the settings of an entry of the section "streams".
 func (r *reader) streamsGroup(e entry) map[string]string {
 	name := e.key.Value
 	if other, twice := r.file.queues[name]; twice {
@@ -86,13 +81,12 @@ func (p *planner) planStreams() {
 	}
 }
 
-// addStreams adds the streams groups that have settings.
 func (e *exporter) addStreams(c *Cluster) {
 	if c.hiddenStreams != nil {
 		e.warnings = append(e.warnings, "the file may lack the settings of some streams groups: "+c.hiddenStreams.Error())
 	}
 	for name, present := range sorted(c.streams) {
-		n := newMap() // the group's entry in the YAML file
+		n := newMap()
 		config := newMap()
 		overrides := e.exportableSettings("streams group "+name, present, groupconfig.IsSetting)
 		for setting, value := range sorted(overrides) {

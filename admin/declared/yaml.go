@@ -13,8 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text/bom"
 )
 
-// This file parses the YAML of a file for gracchus apply into a tree of nodes without aliases.
-
 const (
 	// MaxFileBytes limits the size of a file. The parser needs about 30 times as much memory.
 	MaxFileBytes = 64 << 20
@@ -29,7 +27,6 @@ const (
 	maxErrors    = 20        // further errors are not reported
 )
 
-// decode returns the only document of a file.
 func (f *File) decode(data []byte) (*yaml.Node, error) {
 	if len(data) > MaxFileBytes {
 		return nil, fmt.Errorf("%s has more than %d MiB; split it into several files", f.name, MaxFileBytes>>20)
@@ -120,5 +117,4 @@ func (f *File) expand(n *yaml.Node, depth int, size *expanded) error {
 	return nil
 }
 
-// isNull reports whether a value is missing or empty.
 func isNull(n *yaml.Node) bool { return n == nil || n.Tag == "!!null" }

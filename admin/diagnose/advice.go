@@ -14,14 +14,13 @@ type advice struct {
 	broker int32
 }
 
-// step is the action that an advice asks for.
 type step int
 
 const (
-	otherStep    step = iota // any other action
-	startBroker              // start the broker
-	startOrMove              // start the broker, or move its partitions away
-	checkNetwork             // look for the fault in the network, or on the broker's host
+	otherStep step = iota // any other action
+	startBroker
+	startOrMove  // start the broker, or move its partitions away
+	checkNetwork // look for the fault in the network, or on the broker's host
 )
 
 // startsBroker reports whether the advice assumes that the broker's process has ended.

@@ -11,9 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// This file has the problems of gracchus doctor that concern connections to brokers. Problem.What says what is wrong, and
-// Problem.Do says what the operator should do.
-
 // Broker is a broker at the address that clients get for it.
 type Broker struct {
 	ID      int32
@@ -94,7 +91,7 @@ func Brokers(bootstrap string, brokers []Broker) []Problem {
 				host, b.ID)
 		case errors.Is(b.Err, syscall.ECONNREFUSED):
 			p.Do = fmt.Sprintf("Start broker %d, or correct the port in its advertised.listeners.", b.ID)
-			p.advice = advice{startBroker, b.ID} // lets doctor replace Do if another problem shows that the broker runs
+			p.advice = advice{startBroker, b.ID}
 		case b.Silent:
 			p.Do = fmt.Sprintf("Look for a limit of connections in the log of broker %d, or restart it if it hangs.", b.ID)
 		case errors.As(b.Err, &wrongCertificateName):
@@ -132,7 +129,6 @@ func isTimeout(err error) bool {
 	return errors.As(err, &timeout) && timeout.Timeout()
 }
 
-// onlyLocal reports whether a host name or address always refers to the client's own host.
 func onlyLocal(host string) bool {
 	ip := net.ParseIP(host)
 	if ip == nil {

@@ -8,8 +8,7 @@ import (
 // BudgetPeriod is how long a broker reports a budget that was full.
 const BudgetPeriod = 10 * time.Minute
 
-// FullBudget describes a budget of a broker that was full within BudgetPeriod. A budget is a limit on memory or on concurrent
-// work.
+// FullBudget describes a budget of a broker that was full within BudgetPeriod.
 type FullBudget struct {
 	Name   string        // the budget's name, as in the labels of its metrics
 	What   string        // what the budget limits
@@ -23,7 +22,6 @@ type FullBudget struct {
 	Advice string // what the operator can do
 }
 
-// problem returns the warning about the budget of a broker.
 func (b FullBudget) problem(broker int32) Problem {
 	return Problem{
 		Level: Warning,

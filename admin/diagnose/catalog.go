@@ -23,7 +23,6 @@ var catalog = []*section{
 	mirrorChecks, restoreChecks, migrationChecks, returnChecks,
 }
 
-// section has the checks of one subject.
 type section struct {
 	title, intro string
 	entries      []entry

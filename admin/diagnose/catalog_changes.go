@@ -1,14 +1,8 @@
 package diagnose
 
 // This file is a part of the catalog of checks, from which the manual's page about "gracchus doctor" is generated. It has the checks
-// about changes of a whole cluster: a restore, a migration from or to Kafka, and mirrors. Each call of add takes the check's id, the
-// levels that it can report (warning, failure or either), what it finds, and what the operator should do. The texts are Markdown.
-//
-// Some terms in the texts: a queue is a share group, and its members are workers. A relay topic passes its records on to other
-// topics. A mirror copies topics from another cluster, its source; a topic "follows" until a switch promotes it. A "fenced" topic
-// refuses producers. A "half message" is a record that a relay topic holds back until its producer commits it.
+// about changes of a whole cluster: a restore, a migration from or to Kafka, and mirrors.
 
-// After a restore.
 var (
 	restoreChecks = &section{
 		title: "After a restore",
@@ -53,7 +47,6 @@ var (
 		"Correct the settings with `gracchus config alter`, then run `--confirm TOPIC`.")
 )
 
-// Before a migration.
 var (
 	migrationChecks = &section{
 		title: "Before a migration",
@@ -107,7 +100,6 @@ var (
 		"Give all brokers the same bucket or folder, and the same key prefix.")
 )
 
-// Before a return to Kafka.
 var (
 	returnChecks = &section{
 		title: "Before a return to Kafka",
@@ -168,7 +160,6 @@ var (
 		"Install Aiven's tiered storage plugin, and add the properties that the message lists.")
 )
 
-// Mirrors.
 var (
 	mirrorChecks = &section{
 		title: "Mirrors",

@@ -1,9 +1,7 @@
 package diagnose
 
 // This file lists checks of "gracchus doctor", in sections. It only describes them, for the reference in docs/reference/doctor.md.
-// The arguments of add are the check's id, the levels that its problems can have, what it finds, and what the operator should do.
 
-// Connections.
 var (
 	connectionChecks = &section{title: "Connections"}
 
@@ -39,7 +37,6 @@ var (
 		"Wait if the broker starts or stops. Otherwise correct the cause that the message names.")
 )
 
-// Partitions and replicas.
 var (
 	partitionChecks = &section{title: "Partitions and replicas"}
 
@@ -91,7 +88,6 @@ var (
 		"Run `gracchus cluster resume`. After another tool, delete the topic's two `throttled.replicas` settings.")
 )
 
-// Brokers and their hosts.
 var (
 	brokerChecks = &section{
 		title: "Brokers and their machines",
@@ -165,7 +161,6 @@ var (
 		"Make ZooKeeper require authentication, or set `zookeeper.set.acl=true` and run `gracchus protect-znodes`.")
 )
 
-// Rules for topics.
 var (
 	ruleChecks = &section{title: "Rules for topics"}
 
@@ -180,7 +175,6 @@ var (
 		"Correct or remove it with `gracchus config alter broker --default`.")
 )
 
-// Consumer groups and transactions.
 var (
 	groupChecks = &section{title: "Consumer groups and transactions"}
 
@@ -216,7 +210,6 @@ var (
 			"If the coordinator is ending it, its partitions need leaders and enough in-sync replicas.")
 )
 
-// Tiered storage.
 var (
 	tieredChecks = &section{
 		title: "Tiered storage",

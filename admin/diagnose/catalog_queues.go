@@ -1,13 +1,7 @@
 package diagnose
 
-// This file lists the checks of queues and relay topics for the documentation. Other files perform them. The arguments of add
-// are the id of a check, the levels that its problems can have, what it finds, and what the operator should do.
+// This file lists the checks of queues and relay topics for the documentation. Other files perform them.
 
-// A queue is a share group. Its members are workers, and its records are jobs. A job that fails too often becomes a dead
-// letter: it is written to the queue's dead letter topic. A worker "holds" a job, and has a lock on it, from the delivery until
-// it acknowledges the job. Prefetch limits how many jobs one worker holds. The console is the broker's web interface.
-//
-// In an ordered queue, a job "waits for its key" until the earlier jobs with the same key are finished.
 var (
 	queueChecks = &section{title: "Queues"}
 
@@ -84,10 +78,6 @@ var (
 		"Bring the missing replicas back, or add replicas with `gracchus topic alter --replication-factor`.")
 )
 
-// The broker copies the records of a relay topic to target topics, at once or when a timer is due. A half message is a record
-// that is held back until its producer decides to commit it or to roll it back. If no decision comes, the broker asks for one
-// by writing a "check" to the check topic. Records that match no route go to the alternate topic, and records that cannot be
-// passed on go to the failed topic.
 var (
 	relayChecks = &section{title: "Relay topics"}
 

@@ -7,7 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
-// deletionCause is a broker for which deletions of topics wait.
 type deletionCause struct {
 	broker int32
 	isDown bool

@@ -26,7 +26,7 @@ const (
 )
 
 // roomOfTieredTopics is added to the advice for a full disk. Retention does not delete a tiered topic's segment before it is
-// copied to the remote store.
+// uploaded to the remote store.
 const roomOfTieredTopics = " For tiered topics, bring the store back if it is away, and shorten local.retention.ms."
 
 // Disks finds log directories that have failed, hang, are full or slow.

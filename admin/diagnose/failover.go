@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// Failover is what brokers know about failed links between them, and about evictions. Brokers probe each other, and evict a
-// broker that they cannot reach, so that its partitions get new leaders before its ZooKeeper session ends.
+// Failover is what brokers know about failed links between them, and about evictions.
 type Failover struct {
 	Links     []BrokenLink `json:"links,omitempty"`
 	Evictions []Eviction   `json:"evictions,omitempty"` // oldest first
@@ -63,7 +62,7 @@ func (f *Failover) Problems() (problems []Problem) {
 				Check:  CheckEvictedBroker,
 				What:   e.describe() + " It counts as not running.",
 				Do:     e.whatToDo(),
-				advice: advice{step: checkNetwork, broker: e.Broker}, // the meaning of Do, in a form that other checks can inspect
+				advice: advice{step: checkNetwork, broker: e.Broker},
 			})
 		}
 	}
@@ -128,7 +127,6 @@ func (e Eviction) describe() string {
 	return what + ": " + strings.Join(evidence, "; ") + "."
 }
 
-// linkGroup has the broken links with the same target and the same evidence.
 type linkGroup struct {
 	from     []int32
 	to       int32

@@ -112,7 +112,6 @@ func (l *GroupLosses) howToAccept(topic string, groups []string) string {
 		text.ShellWord(groups[0]), topic, text.Join(lists.Distinct(l.lostIn[topic]), ","))
 }
 
-// problem describes a cause.
 func (l *GroupLosses) problem(c lossCause) Problem {
 	records := l.records[c]
 	groups := slices.Sorted(maps.Keys(records))

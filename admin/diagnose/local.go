@@ -15,17 +15,17 @@ type Local struct {
 	Damage       []replicastatus.Damage    // open and recently ended
 	Scrubbed     []replicastatus.Directory // how well the log directories are checked
 	RefusedLogs  []RefusedLog
-	ZooKeeper    ZooKeeper // the broker's connection to ZooKeeper
-	Failover     Failover  // failed links between brokers, and the brokers that were evicted because of them
+	ZooKeeper    ZooKeeper
+	Failover     Failover
 	Logins       FailedLogins
 	Certificates []Certificate
 	Secrets      []RefusedSecret // changed Kubernetes Secrets that the broker's pod has not applied
-	Budgets      []FullBudget    // limits on memory or concurrent work that were reached recently
-	Restore      []Problem       // topics of the whole cluster that wait for a decision after a restore from a backup
-	OpenFiles    int64           // negative if unknown
-	MaxOpenFiles int64           // 0 if unknown
-	Store        *RemoteStore    // nil if tiered storage is off
-	AllowsFaults bool            // tests may cause faults
+	Budgets      []FullBudget
+	Restore      []Problem    // topics of the whole cluster that wait for a decision after a restore from a backup
+	OpenFiles    int64        // negative if unknown
+	MaxOpenFiles int64        // 0 if unknown
+	Store        *RemoteStore // nil if tiered storage is off
+	AllowsFaults bool         // tests may cause faults
 }
 
 // Problems finds what is wrong with the broker itself. It leaves out Restore, Failover and Logins, which concern the whole

@@ -18,7 +18,6 @@ const (
 	maxEvents = 3
 )
 
-// reportCause is what the reports of one problem have in common.
 type reportCause struct {
 	kind    replicastatus.LossKind
 	cause   replicastatus.Cause
@@ -59,7 +58,6 @@ func lossEvents(losses []replicastatus.Loss) (events [][]replicastatus.Loss) {
 	return events
 }
 
-// lossSum sums up the reports of one problem.
 type lossSum struct {
 	first, last time.Time
 	subjects    map[string]bool // the partitions or transactions

@@ -23,9 +23,9 @@ type Migration struct {
 	// Refused lists the settings that prevent a start of Gracchus. TopicsRefused lists the topic settings that it does not
 	// support.
 	Refused, TopicsRefused []Finding
-	Directories            []Finding       // log directories in which Gracchus, run as a system service, would not find Kafka's records
-	Tiered                 TieredMigration // the facts about tiered storage
-	Reassigning            []string        // partitions whose replicas are being moved
+	Directories            []Finding // log directories in which Gracchus, run as a system service, would not find Kafka's records
+	Tiered                 TieredMigration
+	Reassigning            []string // partitions whose replicas are being moved
 }
 
 // Finding is something that was found in one place: a file, a broker or a topic.

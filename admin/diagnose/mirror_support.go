@@ -9,9 +9,9 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
-// MirrorSupport has the facts for finding brokers that are too old for the cluster's mirrors. A mirror copies topics from another
-// cluster, the source. A topic's mirror state says, for example, that it is a copy, that it is "fenced" (it refuses writes), or that
-// it is "promoted" (a former copy that takes writes). A broker needs a certain level of the feature mirror.version for each state.
+// MirrorSupport has the facts for finding brokers that are too old for the cluster's mirrors. A topic's mirror state (package
+// mirrorconfig) says, for example, that it is a copy, fenced or promoted. A broker needs a certain level of the feature
+// mirror.version for each state.
 type MirrorSupport struct {
 	Levels map[int32]int16 // by broker; 0 if it lacks the feature
 	// States has the topics with the setting gracchus.mirror.state. A state can be HiddenMirrorState.

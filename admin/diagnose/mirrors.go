@@ -7,9 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// A mirror copies topics and group offsets from another cluster, its source. A topic "follows" the source while it is copied.
-// It is "promoted" when the copying has ended and it takes writes itself. A "fenced" topic refuses writes.
-
 // Mirror has what is wrong with a mirror. Each line in the lists names a subject, such as a partition, and the reason.
 type Mirror struct {
 	Name        string

@@ -4,11 +4,10 @@ import (
 	"fmt"
 )
 
-// This file turns the cause of unhealthy partitions into a Problem. Problem.What tells the user what is wrong, and Problem.Do what to
-// do. Problem.advice has the same step as Do in a form that code can read. That lets "gracchus doctor" correct the text:
-// "Start broker 3" is wrong if another check shows that broker 3 runs but cannot be reached.
+// This file turns the cause of unhealthy partitions into a Problem. Problem.advice has the same step as Do in a form that code can
+// read. That lets "gracchus doctor" correct the text: "Start broker 3" is wrong if another check shows that broker 3 runs but cannot
+// be reached.
 
-// partitionCause is why partitions have a problem, and the brokers that are the reason.
 type partitionCause struct {
 	kind partitionKind
 	// brokers is a string of ids, so that a cause can be a map key. %v prints it as "broker 1" or "brokers 2, 3".
@@ -32,7 +31,7 @@ const (
 	replicaBehind                               // not in sync, although the broker runs
 )
 
-// describe returns the problem of n partitions with this cause. The last case, after the switch, is replicaBehind.
+// The last case, after the switch, is replicaBehind.
 func (c partitionCause) describe(n int) Problem {
 	b := c.brokers
 	id := string(c.brokers) // "1" instead of "broker 1"; only the kinds that have a single broker use it
@@ -93,7 +92,6 @@ func (c partitionCause) describe(n int) Problem {
 const ifDiskIsLost = " Only if its disk is lost, use an empty one: the replicas then compare their logs. " +
 	"If that is impossible, run gracchus topic elect --unclean TOPIC."
 
-// describeOffline returns the problem of n partitions that have no leader.
 func (c partitionCause) describeOffline(n int) Problem {
 	b := c.brokers
 	switch c.kind {

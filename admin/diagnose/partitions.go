@@ -63,7 +63,6 @@ func Partitions(running []int32, partitions iter.Seq[Partition]) []Problem {
 	return problems
 }
 
-// partitionFindings groups partitions by the cause of their problem.
 type partitionFindings struct {
 	byCause            causes[partitionCause]
 	sets               brokerSets[partitionKind]
@@ -71,9 +70,6 @@ type partitionFindings struct {
 }
 
 // add counts a partition under its cause.
-//
-// Many stopped brokers could give thousands of causes: one for brokers 1 and 2, one for 1 and 3, and so on. f.sets limits that.
-// Once a kind has maxBrokerSets such combinations, it returns the key otherSets for each new one, so that they share one cause.
 func (f *partitionFindings) add(p *Partition, kind partitionKind, brokers []int32) {
 	key := f.sets.add(kind, brokers)
 	f.byCause.add(partitionCause{kind, key}, p.name)

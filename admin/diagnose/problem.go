@@ -1,7 +1,8 @@
 // Package diagnose finds what is wrong with a cluster, why, and what to do about it.
 //
-// Its functions take facts and return problems. They read and ask nothing themselves: package checkup
-// collects the facts for `gracchus doctor` and the console. The catalog lists all kinds of problems.
+// Its functions take facts and return problems. They read and ask nothing themselves: package checkup collects the facts for
+// `gracchus doctor` and the console. The catalog lists all kinds of problems. Package admin says where the words of their
+// subjects are defined. Packages failover and budget define those of evictions and budgets.
 package diagnose
 
 import (
@@ -36,7 +37,6 @@ type Problem struct {
 	advice advice // the step that Do advises, in a form for code; lets another check find wrong advice and rewrite Do
 }
 
-// maxAffected is the most names in Problem.Affected.
 const maxAffected = 20
 
 // affecting returns the problem with Affected and Total set from the names of all that it concerns.

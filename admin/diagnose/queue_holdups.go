@@ -12,11 +12,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
-// This file finds what stops or slows the deliveries of a queue (share group). A job is one of its records, and a worker is
-// one of its members. A worker locks a job while it handles it. Each partition has a Report from its leader, which is nil if
+// This file finds what stops or slows the deliveries of a queue. Each partition has a Report from its leader, which is nil if
 // the leader has not responded.
 
-// The thresholds of the checks in this file.
 const (
 	maxHold                = time.Hour        // how long a worker holds one job
 	maxHoldWhileBlocking   = time.Minute      // how long a worker holds a job that keeps other jobs from being delivered

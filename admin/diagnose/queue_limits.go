@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
-// This file finds the jobs (records) that a queue (share group) holds back from its workers (members). Each partition has a Report
-// from its leader, which is nil if the leader has not responded.
+// This file finds the jobs that a queue holds back from its workers. Each partition has a Report from its leader, which is nil if
+// the leader has not responded.
 
 // limitProblems returns a problem for each limit that the queue has reached. A busy queue often reaches a limit of locks for a
 // moment. Such a limit is therefore a problem only if a job is held for long, or if many jobs wait for a retry.
@@ -23,7 +23,7 @@ func limitProblems(q *Queue, now time.Time) (problems []Problem) {
 		}
 		ofLocks := r.Limit == sharestatus.LimitLocks || r.Limit == sharestatus.LimitWindow
 		if ofLocks && heldFor(r, now) < maxHoldWhileBlocking && inBackoff(r) < manyWaiting {
-			continue // the queue is only busy
+			continue
 		}
 		limited[r.Limit] = append(limited[r.Limit], fmt.Sprintf("%s-%d", p.Topic, p.Partition))
 	}
