@@ -17,4 +17,7 @@
 //
 // Brokers must not run during a restore. Until a restore has finished, the znode /cluster/id holds a marker in place of
 // the id, so that no broker starts on a part of the state (marker.go). An interrupted restore can be repeated.
+//
+// The trunk is the first two levels of znodes, such as /brokers and /brokers/topics. Package review defines the words of
+// reviews, and package mirror those of mirrors.
 package backup

@@ -15,9 +15,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// Before a restore overwrites ZooKeeper, it reads what is there. While a restore runs, the znode /cluster/id has a "marker" in place
-// of the cluster's id, so that no broker starts.
-
 // Existing is what a restore finds in ZooKeeper.
 type Existing struct {
 	Cluster string // the cluster's id, or "" if there is none
@@ -32,8 +29,8 @@ type Existing struct {
 	marker       marker                   // left by an interrupted restore; zero if there is none
 }
 
-// storedState is the part of a partition's state that a Plan needs. A Plan compares ZooKeeper with the logs on the disks.
-// A storedState takes a tenth of the memory of the partition's two znodes.
+// storedState is the part of a partition's state that a Plan needs. It takes a tenth of the memory of the partition's two
+// znodes.
 type storedState struct {
 	partition   int32
 	leaderEpoch int32
@@ -55,8 +52,7 @@ func Inspect(ctx context.Context, zk *session.Client) (*Existing, error) {
 	return e, nil
 }
 
-// Survey is like Inspect, but saves memory by keeping only the "trunk": the znodes of the first two levels, such as /cluster/id.
-// That is enough for [Restore], but not for a Plan.
+// Survey is like Inspect, but saves memory by keeping only the trunk. That is enough for [Restore], but not for a Plan.
 func Survey(ctx context.Context, zk *session.Client) (*Existing, error) {
 	return readExisting(ctx, zk, func(e *Existing, n Node) {
 		if kindOf(n.Path).level <= trunkLevels {
@@ -115,7 +111,6 @@ func (e *Existing) keepForPlans(n Node) {
 	}
 }
 
-// readClusterID sets e.Cluster from /cluster/id. If that znode has a marker, it also sets e.marker.
 func (e *Existing) readClusterID() (err error) {
 	data := e.Data(zkmeta.ClusterIDPath)
 	if len(data) == 0 {
@@ -191,7 +186,6 @@ func (e *Existing) Data(path string) []byte {
 	return nil
 }
 
-// state returns the state of a partition.
 func (e *Existing) state(tp protocol.TopicPartition) (state storedState, exists bool) {
 	states := e.states[tp.Topic]
 	at, exists := slices.BinarySearchFunc(states, tp.Partition, func(s storedState, n int32) int { return cmp.Compare(s.partition, n) })
@@ -211,8 +205,6 @@ func (e *Existing) below(path string) []Node {
 	return e.nodes[search(path+"/"):search(path+"0")]
 }
 
-// parseReview returns the review that an earlier restore has left in ZooKeeper. A review lists the restored topics. The brokers
-// protect their records until the operator has confirmed the restore.
 func (e *Existing) parseReview() (*review.State, error) {
 	s := &review.State{}
 	for _, n := range e.nodes {

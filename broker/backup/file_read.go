@@ -22,8 +22,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// This file reads a backup, which has one JSON object per line: a header, the znodes, and a footer with a checksum.
-
 // Snapshot is a backup that was read and checked.
 //
 // A restore must not begin before it has seen the checksum, and a pipe can be read only once. A snapshot therefore keeps
@@ -45,7 +43,6 @@ var (
 	errChanged    = errors.New("the backup is damaged, or somebody has changed it: its checksum is wrong")
 )
 
-// Limits of Read.
 const (
 	maxHeaderBytes = 16 << 10
 	maxLineBytes   = 64 << 20 // far above the largest znode, also with JSON's escapes
@@ -151,8 +148,7 @@ func readHeader(in *bufio.Reader, sum hash.Hash) (Summary, error) {
 	return Summary{Created: h.Created, Program: h.Program, Cluster: h.Cluster, Owner: h.Owner}, nil
 }
 
-// readLine appends the next line to text. At the end of the file, it appends nothing. number is the line's number, for
-// error messages.
+// readLine appends the next line to text. At the end of the file, it appends nothing.
 func readLine(in *bufio.Reader, text []byte, number int) ([]byte, error) {
 	for {
 		part, err := in.ReadSlice('\n')

@@ -43,7 +43,6 @@ func parseMarker(data []byte) (m marker, ok bool) {
 	return m, err == nil && m.Source != ""
 }
 
-// begin writes the marker.
 func (m marker) begin(ctx context.Context, zk *session.Client) error {
 	m.Version = "1"
 	m.Note = "gracchus restore has not finished; repeat it"

@@ -29,7 +29,6 @@ var topLevelPaths = []string{
 	zkmeta.AdmissionsPath, zkmeta.GenerationsPath,
 }
 
-// parseTopicPath returns the topic whose own znode has this path.
 func parseTopicPath(path string) (string, bool) {
 	name, ok := strings.CutPrefix(path, zkmeta.TopicsPath+"/")
 	return name, ok && !strings.Contains(name, "/")

@@ -10,9 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// Epochs and producer ids must never go back. A backup is older than the logs, so the cluster may have used higher numbers
-// than the backup has. This file chooses numbers that are safely above those.
-
 // nextEpoch returns the epoch with which a restored cluster continues. It is the controller epoch, and
 // the leader epoch of all partitions. It lies review.EpochMargin (a million) above knownEpoch, the highest epoch that was found.
 // nextEpoch fails if the result would leave no room in an int32 for another million elections.
@@ -39,7 +36,6 @@ func epochIn(n Node) int32 {
 	return 0
 }
 
-// highestLogEpoch returns the highest leader epoch in log directories.
 func highestLogEpoch(dirs []storage.InspectedDir) (highest int32) {
 	for _, d := range dirs {
 		for _, p := range d.Partitions {

@@ -23,8 +23,8 @@ type Plan struct {
 	newEpoch         int32                       // the leader epoch with which the rebuilt partitions continue
 	inspectedBrokers map[int32]bool              // the brokers whose log directories were read
 	renames          map[string][]storage.Rename // the partition directories to rename, by log directory
-	existing         *Existing                   // what is in ZooKeeper
-	reviewState      *review.State               // the topics of earlier restores, and the brokers' reports on their logs
+	existing         *Existing
+	reviewState      *review.State // the topics of earlier restores, and the brokers' reports on their logs
 }
 
 // PlannedTopic is a topic that a plan creates, or to whose partitions it adds replicas.
@@ -76,12 +76,10 @@ func PlanRebuild(dirs []storage.InspectedDir, existing *Existing) (p *Plan, err 
 	if err := p.planTopics(logsByTopic); err != nil {
 		return nil, err
 	}
-	// Continue far above every known epoch, because brokers and clients ignore leaders with a lower one.
 	p.newEpoch, err = nextEpoch(max(existing.highestEpoch, highestLogEpoch(dirs), existing.marker.Epoch))
 	return p, err
 }
 
-// collect returns the logs by topic.
 func (p *Plan) collect(dirs []storage.InspectedDir) (map[string][]foundLog, error) {
 	type replica struct {
 		protocol.TopicPartition

@@ -10,9 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// A Plan is what one run of "gracchus restore --from-logs" adds to ZooKeeper. The command often follows the restore of a backup, and
-// can be repeated on each broker's host. p.reviewState has what the earlier runs have restored, and the brokers' reports on their logs.
-//
 // A topic's name can stand for several topics. Suppose that "orders" had the id A at the time of a backup, and was then deleted
 // and created again with the id B. After a restore, ZooKeeper has A (the "stored" topic), and the logs have B. If nothing shows
 // that A has records, B replaces it. Otherwise A keeps the name, and B's logs become a topic such as "orders.recovered-1a2b3c4d".

@@ -10,9 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A Plan is what one run of "gracchus restore --from-logs" adds to ZooKeeper. The command often follows the restore of a backup, and
-// can be repeated on each broker's host. p.reviewState has what the earlier runs have restored, and the brokers' reports on their logs.
-//
 // A plan can find logs that have a topic's name, but must not become its replicas. They have another topic id, or their records
 // conflict with the topic's. To keep their records, the plan makes a new topic of them, such as "orders.recovered-1a2b3c4d".
 

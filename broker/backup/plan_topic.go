@@ -18,8 +18,8 @@ type draft struct {
 	assignment zkmeta.TopicAssignment
 }
 
-// planTopic plans what "gracchus restore --from-logs" does with the logs of one topic name. It decides which topic id keeps the name,
-// and makes replicas of that topic's logs. It sets the other logs aside for new topics, and returns them by the names of these.
+// planTopic plans what happens to the logs of one topic name. It decides which topic id keeps the name, and makes replicas of that
+// topic's logs. It sets the other logs aside for new topics, and returns them by the names of these.
 func (p *Plan) planTopic(name string, logs []foundLog) (recovered map[string][]foundLog, err error) {
 	if err := protocol.ValidateTopicName(name); err != nil {
 		p.addProblem("The directories of %q are left out: %v.", name, err)

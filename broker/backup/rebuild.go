@@ -14,12 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// gracchus restore --from-logs rebuilds the state in ZooKeeper from the log directories of stopped brokers. A Plan has the
-// topics and replicas that were found there, and that ZooKeeper lacks. This file writes them.
-//
-// It also updates the "review" (package review), the znodes that protect logs after a restore. In it, each broker reports its
-// "stray" logs, which ZooKeeper does not account for. A rebuild accounts for such logs, so it removes them from the reports.
-
 // Rebuild carries out the plan. fsys has the log directories. configOf returns the configuration of a new topic.
 // After an interruption, a new plan continues from whatever was done.
 func (p *Plan) Rebuild(ctx context.Context, zk *session.Client, fsys vfs.FS, configOf func(topic string) map[string]string) error {
@@ -30,7 +24,6 @@ func (p *Plan) Rebuild(ctx context.Context, zk *session.Client, fsys vfs.FS, con
 	if err := p.existing.checkUnchanged(ctx, zk); err != nil {
 		return err
 	}
-	// From m.begin to m.finish, a marker replaces the cluster's id in ZooKeeper, so that no broker starts with half of the state.
 	m := marker{Source: fromLogs, Cluster: p.Cluster, Epoch: p.newEpoch}
 	if err := m.begin(ctx, zk); err != nil {
 		return err
@@ -84,7 +77,7 @@ func (p *Plan) obsoleteNodes(ctx context.Context, zk *session.Client) ([]Node, e
 	// Each of these znodes says that a broker has compared its logs with ZooKeeper. Removing it makes the broker compare them again.
 	obsolete := slices.Clone(p.existing.below(review.BrokersPath))
 	for _, t := range p.Topics {
-		if t.Replaces { // t takes the place of another topic of this name, which has no records
+		if t.Replaces {
 			const noPathPrefix = ""
 			belowOldTopic, err := newReader(zk, noPathPrefix).descendants(ctx, zkmeta.TopicPath(t.Name))
 			if err != nil {
@@ -114,7 +107,7 @@ func (p *Plan) changedReviewNodes() []Node {
 		}
 		entry.ID = t.ID.String()
 		entry.Rebuilt = true
-		if t.inventedID { // no log had an id, so the plan has made one up
+		if t.inventedID {
 			entry.InventedID = true
 		}
 		changed = append(changed, Node{Path: review.TopicPath(t.Name), Data: review.Encode(entry)})
@@ -154,8 +147,8 @@ func (p *Plan) nodesToWrite(configOf func(topic string) map[string]string) ([]No
 	if err != nil {
 		return nil, err
 	}
-	// New producer ids must be above all earlier ones. A rebuild does not read the ids in the records, so nextProducerIDs
-	// derives the next ids from the clock and the existing znodes.
+	// A rebuild does not read the ids in the records, so nextProducerIDs derives the next ids from the clock and the existing
+	// znodes.
 	const unknownHighestID = 0
 	ids, err := nextProducerIDs(time.Now(), unknownHighestID, p.existing.nodes)
 	if err != nil {

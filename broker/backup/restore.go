@@ -28,7 +28,7 @@ func (s Summary) CheckCluster(existing *Existing, dirs []storage.InspectedDir) e
 	if !otherCluster {
 		return nil
 	}
-	if hasDirOfBackupCluster && existing.Topics == 0 { // the exception
+	if hasDirOfBackupCluster && existing.Topics == 0 {
 		return nil
 	}
 	return fmt.Errorf("this ZooKeeper has cluster %s, and the backup belongs to cluster %s: check the file and zookeeper.connect; "+
@@ -36,9 +36,6 @@ func (s Summary) CheckCluster(existing *Existing, dirs []storage.InspectedDir) e
 }
 
 // Restore replaces the existing cluster in ZooKeeper with the content of a backup. dirs are the log directories that the caller can see.
-//
-// The cluster went on after the backup was made, so the restored state must not hand out epochs, producer ids or broker ids a second
-// time. The brokers' logs are newer than the backup, too. Package review protects them until the operator has confirmed the topics.
 func Restore(ctx context.Context, zk *session.Client, backup *Snapshot, existing *Existing, dirs ...storage.InspectedDir) error {
 	// The controller and all partitions continue with one epoch, which is above all known epochs. That includes the epochs of
 	// earlier restores, even of an interrupted one.
@@ -58,7 +55,6 @@ func Restore(ctx context.Context, zk *session.Client, backup *Snapshot, existing
 	if err := existing.checkSame(oldTree); err != nil {
 		return err
 	}
-	// From begin to finish, a marker replaces the cluster's id in ZooKeeper, so that no broker starts on a half-written state.
 	newMarker := marker{Source: fromFile, Cluster: backup.Cluster, Epoch: epoch}
 	if err := newMarker.begin(ctx, zk); err != nil {
 		return err
@@ -82,7 +78,7 @@ func Restore(ctx context.Context, zk *session.Client, backup *Snapshot, existing
 }
 
 // deleteTree deletes the znodes of a cluster, except for the marker. It reads and deletes the deeper znodes in parts, to bound the
-// memory. The trunk, which is the first two levels, goes last.
+// memory, and the trunk last.
 func deleteTree(ctx context.Context, tree *treeReader) error {
 	err := tree.eachPart(ctx, "deleting", func(part []Node, _ string) error { return removeAll(ctx, tree.zk, part) })
 	if err != nil {

@@ -79,7 +79,7 @@ func (w nodeRewriter) nodesFor(n Node) (nodes []Node, err error) {
 	case n.Path == zkmeta.ProducerIDBlockPath:
 		n.Data = w.producerIDs
 	default:
-		n.Data, err = resetMirrorState(n) // changes only the configuration of a mirrored topic
+		n.Data, err = resetMirrorState(n)
 	}
 	return []Node{n}, err
 }
@@ -100,9 +100,9 @@ func (w nodeRewriter) beginTopic(name string, data []byte) Node {
 	return Node{Path: review.TopicPath(name), Data: review.Encode(entry)}
 }
 
-// resetMirrorState returns the data to restore for a node. That is the node's own data, except for the configuration of a topic
-// that a mirror copies from another cluster. If that topic was in the state Discarding or in a drill (a trial fail-over), it gets
-// the state Following. Discarding and a drill end in a truncation, which would remove all records newer than the backup.
+// resetMirrorState returns the data to restore for a node. That is the node's own data, except for the configuration of a
+// mirror's copy. If that topic was in the state Discarding or in a drill, it gets the state Following. Discarding and a drill end
+// in a truncation, which would remove all records newer than the backup.
 func resetMirrorState(n Node) ([]byte, error) {
 	name, ok := owningTopic(n.Path)
 	if !ok || n.Path != zkmeta.TopicConfig(name).Path() {
@@ -118,7 +118,6 @@ func resetMirrorState(n Node) ([]byte, error) {
 	return zkmeta.EncodeConfig(values)
 }
 
-// reviewNodes returns the znodes of a review without topics.
 func reviewNodes(root review.Root) []Node {
 	return []Node{
 		{Path: review.Path, Data: review.Encode(root)},

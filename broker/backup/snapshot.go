@@ -26,11 +26,10 @@ func Save(ctx context.Context, zk *session.Client, root string, w io.Writer) (Su
 	if err != nil {
 		return Summary{}, err
 	}
-	id := find(t.trunk, zkmeta.ClusterIDPath) // the trunk is the first two levels of znodes, which openTree has read
+	id := find(t.trunk, zkmeta.ClusterIDPath)
 	if id == nil {
 		return Summary{}, ErrNoCluster
 	}
-	// Until a restore has finished, this znode holds a marker in place of the cluster id.
 	if _, restoring := parseMarker(id.Data); restoring {
 		return Summary{}, errUnfinished
 	}
@@ -41,7 +40,7 @@ func Save(ctx context.Context, zk *session.Client, root string, w io.Writer) (Su
 	if s.Owner, err = owner(ctx, zk, root); err != nil {
 		return s, err
 	}
-	t.dropsDeleting = true // leave out the topics that somebody has asked to delete
+	t.dropsDeleting = true
 	err = s.write(w, func(add func(Node) error) error {
 		return t.inOrder(ctx, func(n Node) error {
 			if !belongsInBackup(n) {
@@ -54,7 +53,7 @@ func Save(ctx context.Context, zk *session.Client, root string, w io.Writer) (Su
 }
 
 // transientParents has the znodes whose descendants a backup leaves out. The descendants are requests, notifications, or the
-// "review" of an earlier restore, which records how the brokers' logs differed from the restored state.
+// review of an earlier restore.
 var transientParents = []string{
 	"/admin", zkmeta.ConfigChangesPath, zkmeta.ISRChangesPath, zkmeta.LogDirEventsPath,
 	"/kafka-acl-changes", "/kafka-acl-extended-changes", "/delegation_token/token_changes", review.Path, zkmeta.RemoteDeletionsPath,

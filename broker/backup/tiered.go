@@ -12,11 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// A restore from a bucket recreates topics from their segments in tiered storage.
-//
-// While any restore runs, a "marker" replaces the cluster id in its znode, which keeps brokers from starting. The marker says
-// what is being restored, so that an interrupted restore can be repeated.
-
 // TieredRestore is the part of a restore from a bucket that concerns ZooKeeper. It gives all partitions to one broker.
 // The caller creates their logs between Begin and Finish, while no broker can start.
 type TieredRestore struct {
@@ -122,7 +117,6 @@ func (r *TieredRestore) nodesToWrite(topics []TieredTopic) ([]Node, error) {
 			nodes = append(nodes, Node{Path: zkmeta.PartitionPath(tp)}, Node{Path: zkmeta.PartitionStatePath(tp), Data: state})
 		}
 	}
-	// New producers must not get the id of an earlier one, or their records would be taken for duplicates.
 	ids, err := nextProducerIDs(time.Now(), highestProducerID, r.existing.nodes)
 	return append(nodes, Node{Path: zkmeta.ProducerIDBlockPath, Data: ids}), err
 }

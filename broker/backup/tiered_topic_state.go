@@ -8,8 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// Before a restore recreates a topic from the bucket of tiered storage, it looks for that topic in ZooKeeper and in the broker's logs.
-
 // TopicState says what a cluster has under the name of a topic in a bucket.
 type TopicState int
 
@@ -27,7 +25,7 @@ const (
 // Topic returns the state of a topic, and the number of its partitions in ZooKeeper.
 func (r *TieredRestore) Topic(name string, id protocol.TopicID) (state TopicState, partitions int32, err error) {
 	var assignment zkmeta.TopicAssignment
-	n := find(r.existing.nodes, zkmeta.TopicPath(name)) // the topic's znode, or nil
+	n := find(r.existing.nodes, zkmeta.TopicPath(name))
 	if n != nil {
 		if assignment, err = zkmeta.DecodeTopicAssignment(name, n.Data); err != nil {
 			return 0, 0, err

@@ -9,13 +9,13 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// This file reads the tree of a cluster's znodes without holding all of it in memory. It uses three terms:
-//   - The trunk is the first two levels, such as /brokers and /brokers/topics.
+// This file reads the tree of a cluster's znodes without holding all of it in memory.
+//
 //   - A branch is a znode of the third level with all znodes below it, such as a topic with its partitions.
 //   - A part is a group of whole branches that are in memory at the same time.
 
 const (
-	// trunkLevels is how many levels of znodes are read at the beginning. They have few nodes, such as /brokers/topics.
+	// trunkLevels is the depth of the trunk, which has few znodes and is read at the beginning.
 	trunkLevels = 2
 	// branchesPerRead is the number of branches whose topmost znodes are read at once. They are then divided into parts.
 	branchesPerRead = 1000
@@ -34,7 +34,6 @@ type treeReader struct {
 	dropsDeleting bool
 }
 
-// openTree reads the trunk, and lists the branches.
 func openTree(ctx context.Context, zk *session.Client, root string) (*treeReader, error) {
 	t := &treeReader{reader: newReader(zk, root)}
 	nextPaths := topLevelPaths // the paths of the level below what has been read

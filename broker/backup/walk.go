@@ -50,7 +50,6 @@ func (t *treeReader) inOrder(ctx context.Context, visit func(Node) error) error 
 	return nil
 }
 
-// nodeHeap has the znode with the first path at index 0.
 type nodeHeap []Node
 
 func (h nodeHeap) Len() int { return len(h) }

@@ -10,11 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// This file creates and deletes znodes while a backup is restored. The requests name currentSession, which lets them run in whichever
-// ZooKeeper session is current.
-
-// multiBytes limits a multi, which is ZooKeeper's request for changing several znodes atomically. ZooKeeper's transaction
-// is larger than its request, and both must stay below ZooKeeper's size limit, jute.maxbuffer.
+// multiBytes limits a multi request. ZooKeeper's transaction is larger than its request, and both must stay below ZooKeeper's
+// size limit, jute.maxbuffer.
 const multiBytes = 128 << 10
 
 // createAll creates nodes. In the list, parents must come before their children.
@@ -45,8 +42,8 @@ func createAll(ctx context.Context, zk *session.Client, all []Node) error {
 	return nil
 }
 
-// removeAll deletes nodes, children first. In the list, parents must come before their children. The znode /cluster/id and its
-// parent stay. During a restore that znode holds a marker, which keeps brokers from starting.
+// removeAll deletes nodes, children first. In the list, parents must come before their children. The marker's znode and its
+// parent stay.
 func removeAll(ctx context.Context, zk *session.Client, all []Node) error {
 	var ops []session.Op
 	for _, n := range slices.Backward(all) {
@@ -109,7 +106,6 @@ func (c *creator) add(ctx context.Context, nodes ...Node) error {
 	return c.flush(ctx)
 }
 
-// flush creates the nodes that are left.
 func (c *creator) flush(ctx context.Context) error {
 	nodes := c.pending
 	c.pending = nil

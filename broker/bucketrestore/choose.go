@@ -10,8 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/tiering/inventory"
 )
 
-// This file picks the topics to restore from the bucket of tiered storage. planner.from is that bucket, and planner.to the cluster.
-
 // choose returns the topics that the operator wants and those of an interrupted restore, one for each name.
 //
 // A bucket can have several topics with one name and different ids, if a topic was deleted and created again. A topic that is
@@ -88,7 +86,7 @@ func (p planner) checkNames() error {
 		names[t.Name] = true
 		ids[t.ID.String()] = true
 	}
-	unfinished, _ := p.to.znodes.Unfinished() // the second result is a broker id
+	unfinished, _ := p.to.znodes.Unfinished()
 	for _, id := range unfinished {
 		if !ids[id] {
 			return fmt.Errorf("an interrupted restore has begun with the topic id %s, which is not in %v: "+

@@ -13,11 +13,11 @@ import (
 	"github.com/gracchus-mq/gracchus/tiering/inventory"
 )
 
-// A restore rebuilds topics from the bucket of tiered storage. If a topic was deleted and created again, the bucket can have
-// several topics with the same name and different ids. This file finds the newest of these "namesakes".
+// If a topic was deleted and created again, the bucket can have several topics with the same name and different ids. This file
+// finds the newest of these "namesakes".
 //
 // It cannot use the objects' modification times, because a copy of a bucket has new ones. It uses the upload times in the
-// segments' manifests, and the heartbeats: objects in which each broker regularly lists its topics.
+// segments' manifests, and the heartbeats.
 
 // namesake is one of the topics with the same name.
 type namesake struct {
@@ -75,7 +75,6 @@ func (p planner) newestOf(ctx context.Context, topics []*inventory.Topic) (_ *in
 			return nil, err
 		}
 	}
-	// The newest topic is the one that follows all others.
 	for _, n := range all {
 		mayBeNewer := func(other namesake) bool { return other.Topic != n.Topic && !n.follows(other) }
 		if !slices.ContainsFunc(all, mayBeNewer) {

@@ -11,16 +11,11 @@ import (
 	"github.com/gracchus-mq/gracchus/tiering/inventory"
 )
 
-// A restore from a bucket (the source) must make sure that the old cluster no longer runs. A Gracchus broker regularly writes a
-// heartbeat object to the bucket, and counts as stopped when that object has not changed for a certain time, its Silence.
-// A Kafka broker writes no heartbeat, so only recent uploads show that it runs.
-
 // maxRecentAge is the age up to which an object is a sign of a running broker. It is generous, because the store's clock can differ
 // from this host's. An object with a time in the future counts as recent. So do all objects of a freshly copied bucket: a restore from
 // such a copy may wait for heartbeats, or ask for --old-cluster-stopped, although no broker writes to the copy.
 const maxRecentAge = time.Hour
 
-// twoClusters is a sentence of several errors. It says why the old cluster must not run.
 const twoClusters = "Two clusters with the same topic delete each other's segments"
 
 // checkUnused returns an error if there is a sign that the old cluster runs.

@@ -9,10 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/tiering/inventory"
 )
 
-// A restore rebuilds the topics of a lost cluster from the segments that its tiered storage has uploaded to a bucket. Package
-// inventory lists these "uploads". For each partition, it chooses those that form one log without gaps, and gives a reason for
-// each one that it skips.
-
 // Plan is what a restore brings back, and what it leaves out. gracchus restore --json prints it.
 type Plan struct {
 	Bucket    string    `json:"bucket"`
@@ -64,7 +60,7 @@ func newPartition(number int32, log *inventory.Log) Partition {
 			p.NewestTimestamp = &s.MaxTimestamp
 		}
 	}
-	for _, producer := range log.Open { // the producers with an open transaction
+	for _, producer := range log.Open {
 		p.AbortedFrom = append(p.AbortedFrom, producer.TxnFirstOffset)
 	}
 	slices.Sort(p.AbortedFrom)
@@ -141,7 +137,6 @@ func explain(reason inventory.Reason, log *inventory.Log) string {
 	}
 }
 
-// has reports whether the plan skips something for this reason.
 func (p *Plan) has(reason string) bool {
 	return slices.ContainsFunc(p.Skipped, func(s Skipped) bool { return s.Reason == reason })
 }

@@ -20,8 +20,8 @@ const MaxPartitions = 40_000
 // planner decides which tiered topics come back from their bucket, and with which partitions.
 type planner struct {
 	*Plan
-	from *source // the bucket, and the operator's options
-	to   *target // the broker that gets the topics, and its ZooKeeper
+	from *source
+	to   *target
 }
 
 // candidate is a topic that the cluster can take.
@@ -40,7 +40,7 @@ func makePlan(ctx context.Context, from *source, to *target) (*Plan, error) {
 		Skipped:   []Skipped{},
 	}
 	p := planner{Plan: plan, from: from, to: to}
-	chosen, err := p.choose(ctx) // what the operator wants, with one topic for each name
+	chosen, err := p.choose(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,6 @@ func makePlan(ctx context.Context, from *source, to *target) (*Plan, error) {
 	if len(candidates) == 0 {
 		return p.Plan, nil // the plan has at most skipped topics
 	}
-	// An upload is one copy of a segment in the bucket. Its manifest is the object that describes the segment.
 	var uploads []*inventory.Upload
 	for _, c := range candidates {
 		uploads = append(uploads, c.Uploads...)
@@ -60,7 +59,7 @@ func makePlan(ctx context.Context, from *source, to *target) (*Plan, error) {
 	if err := inventory.ReadManifests(ctx, from.store, uploads); err != nil {
 		return nil, err
 	}
-	logs, err := inventory.Logs(ctx, from.store, uploads) // puts the segments of each partition together
+	logs, err := inventory.Logs(ctx, from.store, uploads)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +119,7 @@ func (p planner) add(c candidate, logs map[remote.Partition]*inventory.Log) erro
 		log := cmp.Or(logs[key], &inventory.Log{})
 		t.Partitions = append(t.Partitions, newPartition(number, log))
 		worthRestoring = worthRestoring || len(log.Segments) > 0
-		p.skipSegments(c.Topic, number, log) // lists the unusable segments in the plan
+		p.skipSegments(c.Topic, number, log)
 	}
 	if worthRestoring {
 		p.Topics = append(p.Topics, t)
@@ -129,9 +128,8 @@ func (p planner) add(c candidate, logs map[remote.Partition]*inventory.Log) erro
 }
 
 // countPartitions returns the number of partitions for a topic. A topic never loses partitions, so this is the highest number from
-// four sources: the segments, the heartbeats that the old brokers wrote to the bucket, ZooKeeper, and --partitions.
-// The segments give only a lower bound, because the last partitions may have uploaded nothing. guessed means that nothing
-// confirms the number, so the topic may have had more partitions.
+// four sources: the segments, the heartbeats, ZooKeeper, and --partitions. The segments give only a lower bound, because the last
+// partitions may have uploaded nothing. guessed means that nothing confirms the number, so the topic may have had more partitions.
 func (p planner) countPartitions(c candidate) (count int32, guessed bool, _ error) {
 	stated := p.from.partitionCount(c.ID)                   // by the heartbeats, or 0
 	last := c.Uploads[len(c.Uploads)-1].Partition.Partition // the uploads are sorted by partition

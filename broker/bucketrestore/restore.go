@@ -7,6 +7,10 @@
 // in the bucket, and writes their metadata itself. Further replicas are ordinary new followers.
 //
 // From the first write to the last one, brokers refuse to start (see package backup). An interrupted restore can be run again.
+// ¶ The package uses these words: • An upload is a segment in the bucket, and its manifest is the object that describes it
+// (package inventory). • A heartbeat is an object that a Gracchus broker regularly writes to the bucket, with a list of its
+// topics. The broker counts as stopped when the object has not changed for a certain time, its silence. A Kafka broker writes
+// none (package heartbeat).
 package bucketrestore
 
 import (
@@ -30,8 +34,8 @@ type Options struct {
 	// Partial lets the restore go on although some records in the bucket cannot be restored.
 	Partial bool
 	// OldClusterStopped is the operator's assurance that the old cluster is stopped. Two clusters must not use one bucket. A
-	// running Gracchus broker shows itself by a heartbeat object in the bucket, but a Kafka broker only by its recent uploads.
-	// With this assurance, such uploads do not prevent the restore.
+	// running Kafka broker shows itself only by its recent uploads. With this assurance, such uploads do not prevent the
+	// restore.
 	OldClusterStopped bool
 
 	Progress func(sentence string)
@@ -68,7 +72,6 @@ func Run(ctx context.Context, settings *config.Settings, o Options, logger *slog
 	return plan, err
 }
 
-// restore makes a plan from the bucket's content, lets the operator confirm it, and writes it to the stopped cluster.
 func restore(ctx context.Context, from *source, to *target) (*Plan, error) {
 	o := from.options
 	if err := from.list(ctx); err != nil {
@@ -84,10 +87,10 @@ func restore(ctx context.Context, from *source, to *target) (*Plan, error) {
 	if err := checkComplete(plan, o); err != nil {
 		return plan, err
 	}
-	if len(plan.Topics) == 0 { // the cluster has the topics already
+	if len(plan.Topics) == 0 {
 		return plan, nil
 	}
-	if err := from.checkUnused(ctx, plan); err != nil { // looks for signs that the old cluster still runs
+	if err := from.checkUnused(ctx, plan); err != nil {
 		return nil, err
 	}
 	if err := o.Confirm(plan); err != nil {

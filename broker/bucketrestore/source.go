@@ -17,7 +17,7 @@ type source struct {
 	options Options
 
 	topics      []*inventory.Topic
-	beats       []heartbeat.Stored // the last heartbeat of each old broker: an object that it wrote regularly
+	beats       []heartbeat.Stored // the last heartbeat of each old broker
 	beatsReadAt time.Time
 }
 

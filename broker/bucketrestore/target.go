@@ -13,10 +13,10 @@ import (
 
 // target is the stopped broker that gets the topics from a bucket, and its ZooKeeper.
 type target struct {
-	offline.Stopped // has Session (ZooKeeper), Existing (the present znodes), Store (the logs) and Dirs (the log directories)
-	settings        *config.Settings
-	znodes          *backup.TieredRestore // writes the topics to ZooKeeper, and knows of an interrupted restore
-	broker          int32                 // −1 if its id has to be generated
+	offline.Stopped
+	settings *config.Settings
+	znodes   *backup.TieredRestore // writes the topics to ZooKeeper, and knows of an interrupted restore
+	broker   int32                 // −1 if its id has to be generated
 }
 
 func newTarget(settings *config.Settings, stopped offline.Stopped) (_ *target, err error) {
@@ -69,8 +69,8 @@ func (t *target) storedConfig(entity zkmeta.ConfigEntity) (map[string]string, er
 // a restored backup of the metadata.
 //
 // A new topic gets tiered storage and unlimited retention, because its real settings are lost and the defaults could delete records.
-// An existing topic that is not tiered gets these settings on top of its own. An existing tiered topic keeps its settings. That
-// is safe: after a backup was restored, retention is suspended until the operator has reviewed and confirmed the settings.
+// An existing topic that is not tiered gets these settings on top of its own. An existing tiered topic keeps its settings. That is
+// safe: after a backup was restored, retention waits until the operator has confirmed the settings.
 func (t *target) restoredConfig(topic string, exists bool) (map[string]string, error) {
 	if !exists {
 		return configs.KeepEverythingTiered(t.settings), nil

@@ -16,18 +16,12 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file writes the result of a restore from a bucket, while all brokers are stopped. It creates the znodes of the topics, and
-// one log for each partition in the directories of one broker. The records stay in the bucket, and each local log begins at
-// the offset where they end.
-
 // write carries out a plan. Between the calls of znodes.Begin and znodes.Finish, a marker in ZooKeeper keeps all brokers from starting.
 func (t *target) write(ctx context.Context, plan *Plan) (err error) {
-	// This generates an id if the broker has none yet.
 	t.broker, err = zookeeper.BrokerID(ctx, zkmeta.New(t.Session).Brokers, t.settings.Broker(), t.broker)
 	if err != nil {
 		return err
 	}
-	// Begin writes the topics. It returns the cluster id, and a leader epoch that is above all earlier ones.
 	cluster, epoch, err := t.znodes.Begin(ctx, t.Session, t.broker, tieredTopics(plan))
 	if err != nil {
 		return err
@@ -65,7 +59,7 @@ func (t *target) writeLogs(ctx context.Context, plan *Plan, cluster string, epoc
 	for _, topic := range plan.Topics {
 		planned[topic.Name] = t.settings.Topic(topic.Config)
 	}
-	if err := t.Store.Identify(t.broker, cluster); err != nil { // checks or writes meta.properties
+	if err := t.Store.Identify(t.broker, cluster); err != nil {
 		return err
 	}
 	if err := t.load(ctx, planned); err != nil {
@@ -123,5 +117,5 @@ func continueLog(log *commitlog.Log, inBucket *inventory.Log, epoch int32) error
 		}
 		log.SetHighWatermark(log.EndOffset())
 	}
-	return log.Tier.ConfirmEnd() // clears the mark that the log's end is unknown
+	return log.Tier.ConfirmEnd()
 }

@@ -11,10 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file has the actions that add and remove ACLs. Each has up to three steps: a dialog is the form, dialog.plan returns
-// the preview (a plan), and the plan makes the change after the user has confirmed it.
-
-// The choices of the dialog that adds ACLs.
 const (
 	exactName  = "Exactly this name"
 	namePrefix = "Names that begin with it"
@@ -22,7 +18,6 @@ const (
 
 var backToACLs = link("Show the ACLs", "/acls")
 
-// addACLs returns the dialog that adds ACLs.
 func addACLs(r *request) (*dialog, error) {
 	// This request only tests that the ACLs can be read.
 	if _, err := admin.FindACLs(r.Context(), r.ownBroker(), []admin.ACLFilter{admin.ACLsOf(r.principal())}); err != nil {
@@ -57,7 +52,6 @@ func addACLs(r *request) (*dialog, error) {
 	return d, nil
 }
 
-// operationNames returns the names of all operations that an ACL can have.
 func operationNames() (names []string) {
 	const first, last = acl.All, acl.DescribeTokens
 	for o := first; o <= last; o++ {
@@ -139,7 +133,6 @@ func removeACL(r *request) (*dialog, error) {
 	}}, nil
 }
 
-// removeACLsLink leads to the dialog of [removeACLs].
 func removeACLsLink(title, principal string) linkView {
 	return link(title, "/actions/remove-acls", "principal", principal)
 }

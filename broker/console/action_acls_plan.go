@@ -15,8 +15,7 @@ const maxShownACLs = 200
 // aclsPerRequest is how many ACLs one request removes, so that it ends within the console's short timeout.
 const aclsPerRequest = 100
 
-// planACLs returns a preview that either adds or removes ACLs of one principal. One of added and removed is nil. The plan's function
-// do makes the change after the user has confirmed it.
+// planACLs returns a preview that either adds or removes ACLs of one principal. One of added and removed is nil.
 func planACLs(r *request, added, removed []admin.ACL) *plan {
 	changed := slices.Concat(added, removed)
 	review := admin.ReviewACLs(r.Context(), r.client, r.ownBroker(), added, removed)

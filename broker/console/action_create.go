@@ -16,10 +16,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// A dialog is a form. When the user submits it, d.plan checks the input and returns a plan p. Then p.do makes the change. If p has
-// a warning, the user first sees a preview, and must confirm it. d.subject and p.details go into the broker's log.
-
-// createTopicDialog returns the form for a new topic.
 func createTopicDialog(r *request) (*dialog, error) {
 	d := &dialog{Title: "Create a topic", SkipPreviewButton: "Create the topic", Back: link("Show the topics", "/topics")}
 	d.Fields = []field{
@@ -42,7 +38,6 @@ func createTopicDialog(r *request) (*dialog, error) {
 	return d, nil
 }
 
-// wantedTopic is what the form for a new topic says.
 type wantedTopic struct {
 	name     string
 	size     newtopic.Size
@@ -62,7 +57,6 @@ func parseNewTopic(r *request) (t wantedTopic, err error) {
 	return t, err
 }
 
-// newSize reads the fields "partitions" and "replicas".
 func (r *request) newSize() (newtopic.Size, error) {
 	const partitionBits, replicaBits = 32, 16 // the sizes of these numbers in Kafka's protocol
 	partitions, err := optionalCount(r.field("partitions"), "partitions", partitionBits)
@@ -93,7 +87,6 @@ func (r *request) properties(area string) (map[string]string, error) {
 	return settings, nil
 }
 
-// configs returns the settings in the form that kadm takes.
 func (t wantedTopic) configs() map[string]*string {
 	configs := map[string]*string{}
 	for name, value := range t.settings {

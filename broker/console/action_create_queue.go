@@ -13,12 +13,9 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// A queue is a share group whose members, the workers, process records as jobs. A job that the queue gives up can be copied to
-// another topic, where it is called a "dead letter" or "letter".
-//
-// The dialog that creates a queue has three stages. parseNewQueue turns the form into a queues.Wish, which is what the user asks
-// for. queues.PlanCreation compares the wish with the cluster, and returns the steps of the creation as a *queues.Plan. previewQueue
-// describes these steps in a preview, which is a *plan. After the user has confirmed the preview, plan.do makes the changes.
+// A queue is created in three stages. parseNewQueue turns the form into a queues.Wish, which is what the user asks for.
+// queues.PlanCreation compares the wish with the cluster, and returns the steps of the creation as a *queues.Plan. previewQueue
+// describes these steps in a preview, which is a *plan.
 
 // The values of the choices in the form of a new queue. The empty value is the default of each.
 const (
@@ -40,12 +37,12 @@ func createQueue(r *request) (*dialog, error) {
 		Lead: "A queue hands each record of a topic to one of its workers, and delivers it again if that worker fails. " +
 			"It needs only a name and a topic. An empty field has the default.",
 	}
-	d.plan = func() (*plan, error) { // builds the preview
+	d.plan = func() (*plan, error) {
 		wish, err := parseNewQueue(r)
 		if err != nil {
 			return nil, err
 		}
-		d.subject = []any{"group", wish.Name, "topics", strings.Join(wish.Topics, ",")} // keys and values for the broker's log
+		d.subject = []any{"group", wish.Name, "topics", strings.Join(wish.Topics, ",")}
 		shownSteps, err := queues.PlanCreation(r.Context(), r.client, wish)
 		if err != nil {
 			return nil, err
@@ -160,7 +157,6 @@ func asProperty(name string) func(string) (admin.Property, error) {
 	return func(value string) (admin.Property, error) { return admin.Property{Name: name, Value: value}, nil }
 }
 
-// previewQueue returns the preview that the user confirms. p.Sheet is a table of the steps, and p.done is shown after a success.
 func previewQueue(wish queues.Wish, steps *queues.Plan) *plan {
 	name := quote(wish.Name)
 	start := "the oldest record"

@@ -12,19 +12,14 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// A relay topic is a topic whose records the brokers copy to other topics. A "half message" is a record that they hold back until
-// the producer commits it. To ask about an undecided half message, they write to a separate "check topic".
-
 // allowHalfMessages is the value of the form field "checks" that gives the relay topic a check topic.
 const allowHalfMessages = "allow"
 
-// newRelayNeed is the ACL that a user needs for this dialog. The text names the further rights, which depend on the input.
 var newRelayNeed = needs(acl.Create, aNewTopic).
 	and("READ on the relay topic, WRITE on the topics that it names, and CREATE on the missing ones")
 
-// createRelay returns the dialog that creates a relay topic. The dialog has two steps. When the user sends the form, d.plan
-// returns a preview. When the user confirms the preview, p.do makes the change. The cluster may have changed in between, so p.do
-// plans again, and stops if the new plan does more than the preview has shown.
+// createRelay returns the dialog that creates a relay topic. The cluster may change after the preview, so p.do plans again, and
+// stops if the new plan does more than the preview has shown.
 func createRelay(r *request) (*dialog, error) {
 	d := &dialog{
 		Title: "Create a relay topic", Back: link("Show the relay topics", "/relays"), Fields: newRelayFields(),
@@ -37,7 +32,7 @@ func createRelay(r *request) (*dialog, error) {
 		if err != nil {
 			return nil, err
 		}
-		d.subject = []any{"topic", topic.Name} // for the log line of the action
+		d.subject = []any{"topic", topic.Name}
 		planned, err := relays.PlanCreation(r.Context(), r.client, topic)
 		if err != nil {
 			return nil, err

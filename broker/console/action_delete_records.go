@@ -15,14 +15,12 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
-// The choices of the dialog that deletes records.
 const (
 	beforeTime   = "Before a time"
 	beforeOffset = "Before an offset"
 	allRecords   = "All records"
 )
 
-// deleteRecords returns the dialog that deletes the oldest records of the topic in the URL.
 func deleteRecords(r *request) (*dialog, error) {
 	d, topic, err := topicDialog(r, "Delete records of")
 	if err != nil {
@@ -44,7 +42,6 @@ func deleteRecords(r *request) (*dialog, error) {
 	return d, nil
 }
 
-// parseTrim reads the form. A trim says which of the oldest records of a topic are to be deleted.
 func parseTrim(r *request, topic string) (*admin.Trim, error) {
 	trim := &admin.Trim{Topic: topic}
 	if given := r.field("partition"); given != "" {
@@ -76,7 +73,6 @@ func parseTrim(r *request, topic string) (*admin.Trim, error) {
 	return trim, nil
 }
 
-// planTrim returns the preview. Its function do deletes the records once the user confirms, and done is the page after that.
 func planTrim(r *request, trim *admin.Trim) (*plan, error) {
 	partitions, err := trim.Plan(r.Context(), r.client)
 	if errors.Is(err, kerr.OffsetOutOfRange) {

@@ -10,7 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/console/search"
 )
 
-// deleteTopic returns the dialog that deletes the topic in the URL.
 func deleteTopic(r *request) (*dialog, error) {
 	d, topic, err := topicDialog(r, "Delete the topic")
 	if err != nil {
@@ -20,7 +19,6 @@ func deleteTopic(r *request) (*dialog, error) {
 	return d, nil
 }
 
-// planTopicDeletion returns the preview. Its function do deletes the topic once the user confirms, and done is the page after that.
 func planTopicDeletion(r *request, topic *search.Topic) (*plan, error) {
 	name := topic.Name
 	id := topic.ID()
@@ -32,7 +30,7 @@ func planTopicDeletion(r *request, topic *search.Topic) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	logs, notes := r.logs(name) // the start and end offsets of the partitions
+	logs, notes := r.logs(name)
 	readers := r.readers(name)
 	p := &plan{
 		Text: "This deletes the topic with its settings and all its records, also those in a remote store. That cannot be undone. " +
@@ -70,7 +68,7 @@ func planTopicDeletion(r *request, topic *search.Topic) (*plan, error) {
 // checkDeletion returns the warnings about the deletion of a topic. It must read the whole cluster, because any other topic may
 // be a relay topic that needs this one.
 func (r *request) checkDeletion(topic string) (warnings []string, err error) {
-	_, release, err := r.memory.admit(r.Context()) // waits until the console's memory budget has room for all metadata
+	_, release, err := r.memory.admit(r.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +86,7 @@ type topicUse struct {
 	records         int64 // may be [unknown], which is −1
 	isCountComplete bool  // all partitions have responded
 	readers         int
-	isNeeded        bool // by a queue (share group), a streams group, or a relay topic that copies its records there
+	isNeeded        bool // by a queue, a streams group, or a relay topic that forwards its records there
 }
 
 // checkStillUnused returns an error if the preview has shown no readers and the topic has some now. It does the same for
@@ -100,7 +98,7 @@ func (shown topicUse) checkStillUnused(r *request, topic string) error {
 	limited.Request = r.WithContext(ctx)
 	r = &limited
 	if shown.readers == 0 {
-		r.session.dropCaches() // so that the next line asks the brokers for the groups
+		r.session.dropCaches()
 		if len(r.readerNames(topic, r.readers(topic))) > 0 {
 			return errTopicGained("readers")
 		}

@@ -28,7 +28,7 @@ func (a *actions) newForm(r *request, failure error) actionForm {
 // showForm responds with a page. It turns off the automatic refresh, which would lose the user's input.
 func (r *request) showForm(f actionForm, p page) error {
 	p.neverReloads = true
-	r.layout.write(r.response, f.status, r.visitorWithProblems(), p) // visitorWithProblems adds the number of problems for the menu
+	r.layout.write(r.response, f.status, r.visitorWithProblems(), p)
 	return nil
 }
 

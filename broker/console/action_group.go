@@ -7,10 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 )
 
-// r.client is the user's Kafka client, and r.admin is the same client with the interface of package kadm.
-
-// deleteGroup returns the dialog that deletes a group or a queue (a share group). The dialog first shows a preview, its plan.
-// The plan's function do runs only after the user has confirmed by typing the name.
 func deleteGroup(r *request) (*dialog, error) {
 	name := r.URL.Query().Get("id")
 	g := admin.DescribeGroup(r.Context(), r.client, name)
@@ -24,7 +20,7 @@ func deleteGroup(r *request) (*dialog, error) {
 	if g.IsQueue() {
 		kind = "queue"
 		effect = "It forgets which jobs are done. Its settings and its dead letter topic stay."
-		r.visitor.section = queuesSection // the entry of the navigation that the page belongs to
+		r.visitor.section = queuesSection
 	}
 	offsets, offsetsDigest, err := groupPositions(r, g)
 	if err != nil {
@@ -33,8 +29,8 @@ func deleteGroup(r *request) (*dialog, error) {
 	d := &dialog{
 		Title:   "Delete the " + kind + " " + name,
 		Back:    link("Show the "+kind, "/group", "id", name),
-		state:   kind + offsetsDigest, // the action stops if this changes before the user confirms
-		subject: []any{"group", name}, // for the broker's log
+		state:   kind + offsetsDigest,
+		subject: []any{"group", name},
 	}
 	d.plan = func() (*plan, error) {
 		if len(g.Members) > 0 {
@@ -69,7 +65,7 @@ func groupPositions(r *request, g admin.Group) (offsets sheet, offsetsDigest str
 		offsetsDigest = digest(offsetsDigest, topic, fmt.Sprint(partition, offset))
 	}
 	if g.IsQueue() {
-		q := admin.Queues(r.Context(), r.client, []admin.Group{g}, queuePatience)[0] // queuePatience is a timeout
+		q := admin.Queues(r.Context(), r.client, []admin.Group{g}, queuePatience)[0]
 		for _, p := range q.Partitions {
 			add(p.Topic, p.Partition, p.StartOffset, p.Lag)
 		}

@@ -10,11 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
-// This file has the console's actions that pause and resume a queue, which is a share group. An action returns a dialog, the
-// page that asks the user to confirm. The dialog's plan has the text that describes the change, the function that makes it
-// (do), and the page that is shown afterwards (done).
-
-// pauseLink returns the link that resumes a paused queue, or pauses a running one.
 func pauseLink(queue string, isPaused bool) linkView {
 	if isPaused {
 		return link("Resume", resumePath, "id", queue)
@@ -53,8 +48,8 @@ func pauseDialog(r *request, verb string, paused bool, p *plan) (*dialog, error)
 		}
 		setting := admin.Property{Name: groupconfig.Paused, Value: strconv.FormatBool(paused)}
 		err = settings.AlterAndAwait(r.Context(), []admin.Property{setting}, nil)
-		// A pause can make records expire, and so copy them to the dead letter topic. Brokers let only a user who may read the
-		// records cause such copies.
+		// A pause can make records expire, and so turn them into dead letters. Brokers let only a user who may read the records
+		// cause that.
 		if errors.Is(err, kerr.TopicAuthorizationFailed) {
 			return r.denied("READ on the queue's topics, because records that expire during a pause are copied to dead letters")
 		}
@@ -64,7 +59,7 @@ func pauseDialog(r *request, verb string, paused bool, p *plan) (*dialog, error)
 		Title:             verb + " " + name,
 		SkipPreviewButton: p.Button,
 		Back:              link("Show the queue", "/queue", "id", name),
-		subject:           []any{"group", name}, // for the log
+		subject:           []any{"group", name},
 		plan:              func() (*plan, error) { return p, nil },
 	}, nil
 }

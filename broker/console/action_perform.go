@@ -33,7 +33,7 @@ type outcome struct {
 	Title   string
 	Text    string
 	Links   []linkView
-	section section // the entry of the menu under which the page is shown
+	section section
 }
 
 // result is a change that runs or has ended.
@@ -90,7 +90,7 @@ func (a *actions) run(r *request, ch *change, res *result) {
 	detached.Request = r.WithContext(ctx)
 	var err error
 	res.outcome, err = a.doAndRecover(&detached, ch)
-	r.session.dropCaches() // the lists of topics, groups and so on may be outdated now
+	r.session.dropCaches()
 	res.err = a.logChange(r, ch, err)
 }
 
@@ -107,7 +107,7 @@ func (a *actions) doAndRecover(r *request, ch *change) (_ outcome, err error) {
 		}
 	}()
 	// The change gets its own client, whose id tells the brokers the browser's address for their audit logs.
-	browser, _, _ := net.SplitHostPort(r.RemoteAddr) // net/http always sets an address with a port
+	browser, _, _ := net.SplitHostPort(r.RemoteAddr)
 	client, release, err := r.connectWith(kgo.ClientID(report.ConsoleActionClientPrefix + browser))
 	if err != nil {
 		return outcome{}, err
@@ -177,6 +177,6 @@ func (a *actions) showResult(r *request) error {
 	}
 	r.visitor.section = res.outcome.section
 	shown := res.outcome
-	shown.Links = offered(r, shown.Links...) // drops the links that this user may not open
+	shown.Links = offered(r, shown.Links...)
 	return r.showForm(actionForm{status: http.StatusOK}, page{title: shown.Title, content: shown.html()})
 }

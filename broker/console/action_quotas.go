@@ -11,11 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 )
 
-// This file has the actions that add, edit and remove quotas. An action has three stages: a dialog shows a form, dialog.plan reads
-// the form and returns a preview, and plan.do makes the change once the user has confirmed it.
-//
-// An "entity" is what a quota applies to: a user, a client id, both, or an IP address.
-
 var backToQuotas = link("Show the quotas", "/quotas")
 
 // quotaLabels has the names of entities and quotas for people.
@@ -54,7 +49,7 @@ func addQuotas(r *request) (*dialog, error) {
 		return nil, errForm("There are no quotas for %s.", quote(chosen))
 	}
 	d.Fields = append(d.Fields, quotaFields(q)...)
-	d.subject = []any{"entity", q.Entity.String()} // for the broker's log
+	d.subject = []any{"entity", q.Entity.String()}
 	d.plan = func() (*plan, error) {
 		present, err := findQuotas(r, quotaID(q))
 		if err != nil {
@@ -95,7 +90,7 @@ func quotaDialog(r *request, verb string, wanted func(name string) string) (*dia
 	return &dialog{
 		Title:   verb + " the quotas of " + q.Entity.String(),
 		Back:    backToQuotas,
-		state:   fmt.Sprint(q.Values), // the action stops if this changes between its stages
+		state:   fmt.Sprint(q.Values),
 		subject: []any{"entity", q.Entity.String()},
 		plan:    func() (*plan, error) { return planQuotas(r, q, wanted) },
 	}, q, nil

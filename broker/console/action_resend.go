@@ -9,8 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// When a queue (a share group) gives a record up, the broker can write a copy to the queue's dead letter topic. That copy is a dead
-// letter, or just a letter. This file has the console's action that sends letters back to their original topics, for another try.
+// This file has the action that sends dead letters back to their original topics, for another try.
 //
 // For the preview, a [deadletters.Resender] runs without a producer. It reads the letters and reports an outcome for each, but sends
 // nothing. When the user confirms, a second run sends them (action_resend_run.go).
@@ -43,12 +42,11 @@ func resendLetters(r *request) (*dialog, error) {
 		Back:  link("Show the queue", "/queue", "id", resender.Group),
 		// The action stops if the queue gets another dead letter topic after the preview.
 		state:   resender.Topic,
-		subject: []any{"group", resender.Group, "topic", resender.Topic}, // for the broker's log
+		subject: []any{"group", resender.Group, "topic", resender.Topic},
 		plan:    func() (*plan, error) { return planResend(r, resender) },
 	}, nil
 }
 
-// outcomeTitles has the text with which the preview shows each outcome of a letter.
 var outcomeTitles = map[deadletters.Outcome]string{
 	deadletters.Sent: "Send", deadletters.SentBefore: "Sent before", deadletters.Duplicate: "Duplicate", deadletters.NoCopy: "No copy",
 	deadletters.NotALetter: "Not a letter", deadletters.OtherTopic: "Other topic", deadletters.Superseded: "Superseded",

@@ -9,8 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
-// parseLetterFilter reads the form that chooses which dead letters are sent again. A dead letter is a record that a share group
-// has given up, and has copied to its dead-letter topic.
+// parseLetterFilter reads the form that chooses which dead letters are sent again.
 func parseLetterFilter(query url.Values) (f deadletters.Filter, err error) {
 	if key := query.Get("key"); key != "" {
 		f.Key = []byte(key)

@@ -16,9 +16,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/records"
 )
 
-// A [deadletters.Resender] sends dead letters, the records that a queue (a share group) has given up, back to their original topics.
-// This file runs one for the console. Without a producer, a run only reports what it would do. With one, it commits its position, so
-// that a later run continues after the letters that were handled.
+// Without a producer, a run of a [deadletters.Resender] only reports what it would do. With one, it commits its position, so that a
+// later run continues after the letters that were handled.
 
 // resender returns a Resender without a producer, for the queue and the decisions in the request's URL.
 func (r *request) resender(filter deadletters.Filter) (*deadletters.Resender, error) {
@@ -114,7 +113,7 @@ func (preview *letterPreview) send(r *request, p *plan) error {
 	}
 	resender, err := r.resender(preview.filter)
 	if err != nil {
-		return unchanged(err) // tells the user that nothing has changed
+		return unchanged(err)
 	}
 	resender.Until = preview.until
 	if maxLetters > 0 {

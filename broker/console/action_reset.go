@@ -17,17 +17,12 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
 )
 
-// This file has the console's action that resets the offsets of a group or of a queue (a share group). It takes three pages: a
-// form (the type dialog), a preview (the type plan), and the outcome. dialog.plan makes the preview from the form's input, and
-// plan.do makes the change once the user confirms it. An error of the type problem is shown as an error page.
-
 // resettable is a group or a queue with its offsets.
 type resettable struct {
 	admin.Group
 	offsets kadm.Offsets
 }
 
-// readResettable reads the group that the URL names.
 func readResettable(r *request) (g resettable, err error) {
 	name := r.URL.Query().Get("id")
 	g.Group = admin.DescribeGroup(r.Context(), r.client, name)
@@ -45,7 +40,6 @@ func readResettable(r *request) (g resettable, err error) {
 	return g, err
 }
 
-// resetOffsets returns the form of the action.
 func resetOffsets(r *request) (*dialog, error) {
 	g, err := readResettable(r)
 	if err != nil {
@@ -55,8 +49,8 @@ func resetOffsets(r *request) (*dialog, error) {
 		Title:   "Reset the offsets of " + g.Name,
 		Lead:    "Choose where to go on. Nothing changes until you confirm the preview.",
 		Back:    link("Show the group", "/group", "id", g.Name),
-		state:   strconv.FormatBool(g.IsQueue()), // the action stops if this changes between two pages
-		subject: []any{"group", g.Name},          // for the broker's log
+		state:   strconv.FormatBool(g.IsQueue()),
+		subject: []any{"group", g.Name},
 		Fields: []field{
 			{Name: "to", Label: "Go on from", Options: []string{"earliest", "latest", "time", "offset", "shift"}, Titles: map[string]string{
 				"earliest": "The beginning", "latest": "The end", "time": "A time (UTC)", "offset": "An offset", "shift": "A shift, such as -100",
@@ -68,7 +62,7 @@ func resetOffsets(r *request) (*dialog, error) {
 	}
 	if g.IsQueue() {
 		d.Back = link("Show the queue", "/queue", "id", g.Name)
-		r.visitor.section = queuesSection // the page belongs to the menu item for queues
+		r.visitor.section = queuesSection
 	}
 	// A group with members cannot be reset. Say so above the empty form (GET). A submitted form gets the same text as its error.
 	if err := offsetreset.CheckIdle(g.Group); err != nil && r.Method == http.MethodGet {
@@ -78,7 +72,6 @@ func resetOffsets(r *request) (*dialog, error) {
 	return d, nil
 }
 
-// plan returns the preview for the submitted form.
 func (g resettable) plan(r *request) (*plan, error) {
 	wanted, err := g.parsePartitions(r.field("topic"), r.field("partition"))
 	if err != nil {
@@ -98,7 +91,7 @@ func (g resettable) plan(r *request) (*plan, error) {
 	}
 	p.confirmByTyping(g.Name)
 	p.Warnings = asWarnings(offsetreset.Warnings(target, offsets, time.Now()))
-	p.warnIfAny(offsetreset.StateWarning(g.Group)) // warns a streams group that its state stores are not reset
+	p.warnIfAny(offsetreset.StateWarning(g.Group))
 	p.done = outcome{
 		Title: "The offsets are reset",
 		Text:  quote(g.Name) + " has new offsets in " + counted(len(offsets), "partition") + ". The log of the broker has the old ones.",
@@ -152,7 +145,7 @@ func (g resettable) parsePartitions(topic, partition string) (kadm.TopicsSet, er
 	case partition == "":
 		return kadm.TopicsSet{topic: {}}, nil // an empty set means all partitions
 	}
-	n, err := strconv.ParseUint(partition, 10, 31) // 31 bits fit an int32
+	n, err := strconv.ParseUint(partition, 10, 31)
 	if err != nil {
 		return nil, errForm("%s is not a partition.", quote(partition))
 	}

@@ -13,9 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
 )
 
-// This file computes and commits the offsets for the console's action that resets a group or a queue (a share group). The user sees the
-// new offsets as a preview first. An error of the type problem has a text for the user.
-
 // newOffsets returns the offsets for all wanted partitions, or why the group cannot get them.
 func (g resettable) newOffsets(r *request, wanted kadm.TopicsSet, target offsetreset.Target) ([]offsetreset.Offset, error) {
 	if err := offsetreset.CheckIdle(g.Group); err != nil {
@@ -26,7 +23,7 @@ func (g resettable) newOffsets(r *request, wanted kadm.TopicsSet, target offsetr
 		return nil, r.denied("READ on the topic " + quote(topic))
 	}
 	offsets, failures, err := offsetreset.Plan(r.Context(), r.client, g.offsets, wanted, target)
-	if admin.IsDenial(err) { // the ACLs refuse it
+	if admin.IsDenial(err) {
 		return nil, err
 	}
 	if err != nil {

@@ -16,11 +16,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file has the action that edits a setting, in three steps: editSetting returns the form (a dialog), settingEdit.preview
-// the preview (a plan), and settingEdit.execute makes the change after the user has confirmed it.
-//
-// A setting belongs to a topic, a broker, a consumer group, or a share group. The console calls a share group a "queue".
-
 // settingEdit is the change of one setting. The request names only this setting, so it cannot reset the others.
 type settingEdit struct {
 	resource admin.Resource // the topic, group or broker that has the setting
@@ -52,7 +47,7 @@ func editSetting(r *request) (d *dialog, err error) {
 		// The action stops if this state changes between two steps. The cleanup policy is part of it, because the policy decides
 		// whether the edit deletes records.
 		state:   digest(s.Value, s.Source, s.Default, e.present.Text("cleanup.policy")),
-		subject: []any{kind, e.resource.Name, "setting", e.name}, // key-value pairs for slog
+		subject: []any{kind, e.resource.Name, "setting", e.name},
 	}
 	if takes := admin.ValueHelp(e.name); takes != "" {
 		d.Fields[0].Help = "Enter " + takes + "."
@@ -119,7 +114,6 @@ func (e settingEdit) isForAllBrokers() bool {
 	return e.resource.Type == kmsg.ConfigResourceTypeBroker && e.resource.Name == ""
 }
 
-// preview validates the edit, and returns its plan.
 func (e settingEdit) preview(r *request) (*plan, error) {
 	if e.resource.Type != kmsg.ConfigResourceTypeGroupConfig { // for a group or a queue, findEffects validates the change
 		if err := e.resource.Validate(r.Context(), r.brokerFor(e.resource), e.set, e.remove); err != nil {

@@ -10,10 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file has what the actions on a topic share, and the action that adds partitions. An action returns a dialog, which is a form.
-// dialog.plan turns the form's input into a preview (a plan), and plan.do makes the change once the user confirms.
-// plan.done is the page after the change. dialog.subject and plan.details go into the broker's log.
-
 // topicDialog returns the common part of the dialogs about the topic in the URL. It uses no cache, because the topic may have
 // been deleted and created again.
 func topicDialog(r *request, title string) (d *dialog, topic *search.Topic, err error) {
@@ -26,7 +22,7 @@ func topicDialog(r *request, title string) (d *dialog, topic *search.Topic, err 
 	}
 	return &dialog{
 		Title: title + " " + name, Back: link("Show the topic", "/topic", "name", name),
-		state:   fmt.Sprint(topic.ID(), topic.Partitions()), // the action stops if this changes between two steps
+		state:   fmt.Sprint(topic.ID(), topic.Partitions()),
 		subject: []any{"topic", name},
 	}, topic, nil
 }

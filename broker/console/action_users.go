@@ -11,15 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/scram"
 )
 
-// This file has the console's actions for SCRAM users. An action takes up to three requests:
-//
-//  1. The action's function returns a dialog, which is the form.
-//  2. When the form is sent, the function d.plan checks the fields, and returns a plan p. The page shows it as a preview.
-//  3. When the operator confirms, the function p.do makes the change. Its argument is the HTTP request that confirms. The
-//     page then shows p.done.
-//
-// The dialog's subject and the plan's details are keys and values for the action's line in the broker's log.
-
 var (
 	backToUsers    = link("Show the users", "/users")
 	passwordFields = []field{
@@ -122,8 +113,6 @@ func userDialog(
 			text:   "The user " + quote(name) + " has no password for SCRAM.",
 		}
 	}
-	// The field state has the facts that the operator relies on: the user's mechanisms and iterations. If they change before the
-	// confirmation, the action stops.
 	d := &dialog{Title: title + " " + name, Back: backToUsers, state: fmt.Sprint(iterationsOf), subject: []any{"name", name}}
 	d.plan = func() (*plan, error) {
 		p := planUser(name, iterationsOf)

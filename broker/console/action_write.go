@@ -14,10 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// This file has the console's action "Write a message". An action has three stages: a dialog shows a form, dialog.plan turns the
-// input into a preview (a plan), and plan.do makes the change. This action shows its preview only if there is a warning.
-
-// writeTime is how long the console tries to write a message.
 const writeTime = 10 * time.Second
 
 // The values of the form's fields key-form and value-form, which say how to read the input. The value "" means plain text.
@@ -26,7 +22,6 @@ const (
 	tombstone = "null"
 )
 
-// writeMessage returns the dialog for the topic in the URL.
 func writeMessage(r *request) (*dialog, error) {
 	name := r.URL.Query().Get("topic")
 	topic, err := r.topic(name)
@@ -41,7 +36,7 @@ func writeMessage(r *request) (*dialog, error) {
 		Title:             "Write a message to " + name,
 		SkipPreviewButton: "Write the message",
 		Back:              link("All messages", "/messages", "topic", name),
-		subject:           []any{"topic", name}, // for the broker's log
+		subject:           []any{"topic", name},
 		Fields: []field{
 			{Name: "key", Label: "Key", Example: "None"},
 			{Name: "key-form", Label: "The key is", Options: []string{"", inHex}, Titles: forms},
@@ -61,7 +56,6 @@ func writeMessage(r *request) (*dialog, error) {
 	return d, nil
 }
 
-// planWrite returns the preview of a write. back is the link to the topic's messages.
 func planWrite(r *request, record *kgo.Record, back linkView) *plan {
 	p := &plan{Text: "This writes one message.", Sheet: newSheet("Key", "Value"), Button: "Write it anyway", Danger: true}
 	value := formatBytes(int64(len(record.Value)))
@@ -72,7 +66,7 @@ func planWrite(r *request, record *kgo.Record, back linkView) *plan {
 	if loss := describeLoss(r, record); loss != "" {
 		p.warn("%s That cannot be undone.", loss)
 	}
-	p.details = []any{"bytes", len(record.Key) + len(record.Value), "tombstone", record.Value == nil} // for the broker's log
+	p.details = []any{"bytes", len(record.Key) + len(record.Value), "tombstone", record.Value == nil}
 	p.do = func(r *request) error {
 		if err := produce(r, record); err != nil {
 			return err
@@ -97,7 +91,7 @@ func planWrite(r *request, record *kgo.Record, back linkView) *plan {
 func parseRecord(r *request, topic string, partitions int) (*kgo.Record, error) {
 	record := &kgo.Record{Topic: topic, Partition: -1}
 	if given := r.field("partition"); given != "" {
-		n, err := strconv.ParseUint(given, 10, 31) // 31 bits fit into an int32
+		n, err := strconv.ParseUint(given, 10, 31)
 		if err != nil || int(n) >= partitions {
 			return nil, errForm("%s is not a partition. This topic has the partitions 0 to %d.", quote(given), partitions-1)
 		}
@@ -122,7 +116,7 @@ func parseRecord(r *request, topic string, partitions int) (*kgo.Record, error) 
 			return nil, err
 		}
 	}
-	headers, err := pairs(r.textArea("headers"), "a header") // one name=value in each line
+	headers, err := pairs(r.textArea("headers"), "a header")
 	for _, h := range headers {
 		record.Headers = append(record.Headers, kgo.RecordHeader{Key: h[0], Value: []byte(h[1])})
 	}

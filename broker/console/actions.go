@@ -13,9 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/audit"
 )
 
-// An action changes the cluster. Each is a [dialog]: a GET shows its form, and a POST to the same path makes the change, usually
-// after a preview. This file has what all actions share.
-
 const (
 	actionLimit = 30 * time.Second // the timeout of a change
 	maxResults  = 200              // the most results that are kept
@@ -29,8 +26,8 @@ type actions struct {
 	connect     connectFunc
 	messages    *messages // the console's reader of records; its limits also apply to the actions that read dead letters
 	logger      *slog.Logger
-	audit       *audit.Log      // may be nil
-	guard       *guard          // refuses requests that other web sites have caused
+	audit       *audit.Log // may be nil
+	guard       *guard
 	results     recent[*result] // the results of the latest changes; only the login session that has made a change gets its result
 	plans       recent[*plan]   // the previews that wait for a confirmation
 	busy        sync.RWMutex    // each change holds a read lock until it is logged; close takes the write lock to wait for them

@@ -11,7 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/console/history"
 )
 
-// activityPage is what activity_page.templ shows.
 type activityPage struct {
 	Brokers []linkView // links to this page for all brokers and for each one; empty if there is only one broker
 	Plots   *plots
@@ -54,13 +53,13 @@ func showActivity(r *request) error {
 		brokers = brokers[i : i+1]
 		title = "Activity of broker " + chosen
 	}
-	var span history.Span // the period that the plots show, from the URL
+	var span history.Span
 	p.Plots, span = newPlots(r.Request)
-	const wholeBroker = ""                                        // in place of the name of a topic or a group
-	h := r.histories(brokers, report.Activity, span, wholeBroker) // asks each broker for the measurements that it has recorded
+	const wholeBroker = "" // in place of the name of a topic or a group
+	h := r.histories(brokers, report.Activity, span, wholeBroker)
 	p.Plots.Notes = h.notes()
 	p.Topics = busiest(h)
-	if h.isHidden() { // the user lacks the right to see the measurements
+	if h.isHidden() {
 		p.Plots.Notes = append(p.Plots.Notes, activityHidden)
 	} else if all := h.series(); len(all) > 0 {
 		s := history.Merge(span, history.OfBrokers, all...)

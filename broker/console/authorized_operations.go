@@ -46,8 +46,8 @@ func topicOperations(ctx context.Context, broker kmsg.Requestor, name string) in
 	return resp.Topics[0].AuthorizedOperations
 }
 
-// groupOperations does not know the type of the group. It tries the requests for a share group (a queue), a consumer group, a
-// classic group and a streams group, in this order.
+// groupOperations does not know the type of the group. It tries the requests for a share group, a consumer group, a classic
+// group and a streams group, in this order.
 func groupOperations(ctx context.Context, client *kgo.Client, name string) int32 {
 	names := []string{name}
 	queueReq := kmsg.ShareGroupDescribeRequest{GroupIDs: names, IncludeAuthorizedOperations: true}

@@ -12,9 +12,9 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
 
-// cached is a short-lived cache for one value from the cluster. A "reading" is one call of the function that reads the value.
-// Concurrent requests share one reading. On a large cluster a reading has several steps, and reports its progress through its
-// context. A request that times out while it waits shows that progress to the user. The zero value is empty.
+// cached is a short-lived cache for one value from the cluster. Concurrent requests share one reading. On a large cluster a
+// reading has several steps, and reports its progress through its context. A request that times out while it waits shows that
+// progress to the user. The zero value is empty.
 type cached[T any] struct {
 	flight singleflight.Group
 

@@ -21,7 +21,6 @@ const (
 	topicsPerClient = 5
 )
 
-// clientsPage is what clients_page.templ shows.
 type clientsPage struct {
 	Query             clients.Query
 	Fields            []field
@@ -43,7 +42,6 @@ var clientOrders = map[string]order[clients.Application]{
 	"throttled":   {compare: func(a, b clients.Application) int { return cmp.Compare(a.ThrottledMS, b.ThrottledMS) }, down: true},
 }
 
-// clientsHandler returns the handler of the page.
 func clientsHandler() handler {
 	reads := make(semaphore, maxClientReads)
 	return func(r *request) error {

@@ -9,7 +9,6 @@ import (
 
 func hostPort(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }
 
-// clusterPage is what cluster_page.templ shows.
 type clusterPage struct {
 	*overview                   // what the user can see of the cluster: its topics, log directories (Dirs) and so on
 	Versions   map[int32]string // by broker
@@ -21,7 +20,6 @@ type clusterPage struct {
 	Plots      *plots     // of the traffic
 }
 
-// maxStartProblems is how many problems the template lists.
 const maxStartProblems = 5
 
 // showCluster serves the console's start page. It reads the versions, the plots and the overview at the same time.
@@ -43,7 +41,7 @@ func showCluster(r *request) error {
 		p.Offline += t.Offline
 	}
 	for _, d := range o.Dirs {
-		p.Bytes = diagnose.AddKnown(p.Bytes, d.Bytes) // the sum stays unknown until a known size is added
+		p.Bytes = diagnose.AddKnown(p.Bytes, d.Bytes)
 	}
 	return r.show(page{title: "Cluster", scripts: []string{"plot.js"}, content: p.html()})
 }

@@ -21,9 +21,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/audit"
 )
 
-// The console is the broker's web interface. It is an ordinary Kafka client that logs in as the visitor, so the brokers' ACLs decide
-// what a page shows. Pages only read. An "action" is a form that changes the cluster.
-
 // Config has what the console needs from the broker.
 type Config struct {
 	// Connect returns a client of the cluster that has logged in as a user. Without a user name it connects without a login. The error
@@ -69,8 +66,8 @@ type Config struct {
 	// ACLs returns the ACLs of this broker. Some rights of a user cannot be found out with a Kafka request. For those, the ACLs
 	// decide which buttons are shown. It is optional.
 	ACLs func() *acl.Snapshot
-	// ReadingBytes limits the memory for "readings": the state of the whole cluster, as it is read for one user's pages. Partitions
-	// returns the number of partitions in the cluster, from which the size of a reading is estimated. Both are optional.
+	// ReadingBytes limits the memory for readings of the whole cluster. Partitions returns the number of partitions in the cluster,
+	// from which the size of a reading is estimated. Both are optional.
 	ReadingBytes int64
 	Partitions   func() int
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 )
 
-// configurationPage is what configuration_page.templ shows.
 type configurationPage struct {
 	Brokers  []linkView // links to the configurations of the live brokers; each link keeps the search text
 	Of       string     // whose settings these are, such as "broker 1" or "this topic"
@@ -23,11 +22,10 @@ func configurationAddress(broker int32, search string) string {
 	return address("/configuration", nil, "broker", strconv.Itoa(int(broker)), "q", search)
 }
 
-// showConfiguration shows the settings of the broker, topic, group or queue that the URL names. A queue is a share group.
-// The console has separate addresses for queues and for other groups.
+// showConfiguration shows the settings of the broker, topic, group or queue that the URL names.
 func showConfiguration(r *request) (err error) {
 	query := r.URL.Query()
-	of := r.selectResource() // the resource that the URL names; by default this broker
+	of := r.selectResource()
 	title := "Configuration"
 	p := configurationPage{
 		Of:   of.String(),
@@ -60,7 +58,7 @@ func showConfiguration(r *request) (err error) {
 	p.Settings, whyMissing = r.settings(of)
 	p.Notes = append(p.Notes, whyMissing...)
 	if p.Settings != nil {
-		p.Settings.only(p.List.Search) // keeps the settings that match the search
+		p.Settings.only(p.List.Search)
 		if of.Type == kmsg.ConfigResourceTypeGroupConfig {
 			p.Settings.onlyFor(groupTypes...)
 		}

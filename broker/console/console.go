@@ -15,9 +15,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// The console is the broker's web interface. It is an ordinary Kafka client that logs in as the visitor, so the brokers' ACLs decide
-// what a page shows. Pages only read. An "action" is a form that changes the cluster.
-
 const (
 	pageTimeout     = 5 * time.Second         // the timeout for all requests of a page to the cluster
 	responseTimeout = 2500 * time.Millisecond // the timeout for one broker, beyond the wait that a request itself specifies
@@ -35,16 +32,16 @@ type localSettings struct {
 
 // Console serves the pages. It is safe for concurrent use.
 type Console struct {
-	layout     *layout // renders the frame around each page, and error pages
+	layout     *layout
 	logins     *logins
-	messages   *messages // serves the pages that show the records of topics
+	messages   *messages
 	actions    *actions
 	local      localSettings
 	notServing func() error
 	mux        http.ServeMux
-	requests   semaphore     // limits all pages
-	aclReads   semaphore     // limits the pages that read all ACLs
-	memory     *memoryBudget // enforces Config.ReadingBytes
+	requests   semaphore // limits all pages
+	aclReads   semaphore // limits the pages that read all ACLs
+	memory     *memoryBudget
 }
 
 var _ http.Handler = (*Console)(nil)
@@ -113,7 +110,7 @@ func (c *Console) page(rt route) http.Handler {
 func (c *Console) servePage(w http.ResponseWriter, hr *http.Request, rt route) {
 	ctx, cancel := context.WithTimeout(hr.Context(), cmp.Or(rt.limit, pageTimeout))
 	defer cancel()
-	v := c.logins.visitor(hr) // what the frame of the page shows: the user, and the menu with its current section
+	v := c.logins.visitor(hr)
 	v.section = rt.section
 	releasePageSlot, err := c.requests.acquire(ctx)
 	if err != nil {
@@ -122,7 +119,7 @@ func (c *Console) servePage(w http.ResponseWriter, hr *http.Request, rt route) {
 	}
 	defer releasePageSlot()
 	s := c.logins.session(hr)
-	if s == nil { // the visitor must log in first
+	if s == nil {
 		c.logins.refuse(w, hr, v)
 		return
 	}
@@ -166,10 +163,10 @@ func (c *Console) servePage(w http.ResponseWriter, hr *http.Request, rt route) {
 		client:   client,
 		admin:    kadm.NewClient(client),
 		actions:  c.actions,
-		rights:   ownRights{}, // an empty cache of the user's rights
+		rights:   ownRights{},
 	}
 	if err := rt.handle(r); err != nil {
-		v = r.visitorWithProblems()         // adds the number of the cluster's problems, for the menu
-		c.layout.fail(w, v, asProblem(err)) // asProblem turns an error into an error page
+		v = r.visitorWithProblems()
+		c.layout.fail(w, v, asProblem(err))
 	}
 }

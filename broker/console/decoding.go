@@ -9,10 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/console/search"
 )
 
-// A record's key or value can begin with the id of a schema in a schema registry. The console then decodes it, and the result is
-// a schemas.Decoded. That is nil for a key or value that names no schema. This file has the texts about such results.
-
-// noRegistry is the advice for a record that names a schema if the broker has no registry.
 const noRegistry = "To decode it, set gracchus.schema.registry.url in the broker's properties."
 
 // failed reports whether something is wrong with a record, its schema or the registry. Having no registry is no failure.

@@ -14,7 +14,6 @@ import (
 // Otherwise each request of a page would wait for that broker, one after the other.
 const avoidSilentFor = 10 * time.Second
 
-// dialFunc connects to a broker at host:port.
 type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
 // Dialer wraps dial for the clients of the console. The result fails at once for a broker that was silent a moment ago.

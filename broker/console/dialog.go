@@ -11,15 +11,12 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 )
 
-// An action of the console has up to three steps: a form (the dialog), a preview (the plan), and the confirmed change.
-// This file has the types of these steps. Each action_*.go defines some dialogs, and a dialogHandler leads through their steps.
-
 // dialog is the form of an action. Without fields, the action begins with its preview.
 type dialog struct {
 	Title   string
-	Lead    string      // the introduction below the title
-	Notes   []string    // are shown above the form
-	Choices []linkView  // other forms of this action
+	Lead    string
+	Notes   []string
+	Choices []linkView
 	Facts   []parameter // names and values that are only shown
 	Fields  []field
 	// SkipPreviewButton is the title of a button that skips the preview, unless the plan has a warning or must be confirmed by typing a name.
@@ -27,7 +24,7 @@ type dialog struct {
 	SkipPreviewButton string
 	// Reset is the title of an optional button that returns a setting to its default. The button sends the field "reset" with the form.
 	Reset string
-	Back  linkView // the link that leaves the dialog
+	Back  linkView
 	// state has the facts that the user relies on, such as the id of a topic. The action stops if they change between two steps.
 	state   string
 	subject []any // keys and values that name the action's subject in the log
@@ -100,7 +97,7 @@ type plan struct {
 	do func(r *request) error
 
 	// These are copied from the dialog.
-	address     string // its URL
+	address     string
 	stateDigest string // the digest of dialog.state at the time of the preview
 	back        linkView
 	section     section    // the entry of the navigation that the page belongs to

@@ -6,19 +6,14 @@ import (
 	"net/url"
 )
 
-// This file leads the user through the steps of an action, such as the deletion of a topic:
-//
-//  1. A GET request shows the form (the dialog).
-//  2. A POST request with the form's fields shows a preview (the plan). The console keeps the plan under a random id.
-//  3. A POST request with that id makes the change.
-//
-// Each step builds the dialog anew from the cluster's present state.
+// Each step of an action builds the dialog anew from the cluster's present state. Between the preview and the confirmation, the
+// console keeps the plan under a random id.
 
-// dialogHandler leads through the steps of a dialog. Its methods get and post serve the requests. They respond through
-// showFirstStep or showPlan, or with a redirect to the result. If they return an error, the caller shows an error page.
+// dialogHandler leads through the steps of a dialog. Its methods get and post respond through showFirstStep or showPlan, or
+// with a redirect to the result. If they return an error, the caller shows an error page.
 type dialogHandler struct {
-	actions *actions   // shared by all dialogs
-	kind    dialogKind // the action: its name, the right that it needs, and the function open, which builds its dialog
+	actions *actions
+	kind    dialogKind
 }
 
 // serveDialogs registers a GET and a POST handler for each action. Only the actions, the login and the logout accept a POST.
@@ -36,7 +31,7 @@ func (h dialogHandler) get(r *request) error {
 	if err := h.checkRight(r); err != nil {
 		return err
 	}
-	return h.showFirstStep(r, nil, nil) // there is no earlier attempt
+	return h.showFirstStep(r, nil, nil)
 }
 
 // post handles a form: either the fields of the first step, or the confirmation of a plan.
@@ -99,10 +94,9 @@ func (h dialogHandler) submitFields(r *request) error {
 	return h.planAndShow(r, d, nil)
 }
 
-// confirm makes the change of the kept plan with this id. It wraps the plan in a [change] for actions.perform, which calls the
-// change's function do, logs how it has ended, and redirects the browser to the result.
+// confirm makes the change of the kept plan with this id. It wraps the plan in a [change] for actions.perform.
 func (h dialogHandler) confirm(r *request, id string) error {
-	p := h.keptPlan(r, id) // nil if the plan has expired or was used
+	p := h.keptPlan(r, id)
 	typedWrongName := p != nil && r.field("confirmation") != p.NameToType
 	if typedWrongName {
 		return h.askForNameAgain(r, p, id)
@@ -114,7 +108,7 @@ func (h dialogHandler) confirm(r *request, id string) error {
 		if err := h.claimPlan(p, id); err != nil {
 			return outcome{}, err
 		}
-		ch.details = p.details // for the log line
+		ch.details = p.details
 		input = p.input
 		if err := h.checkUnchanged(r, p); err != nil {
 			return outcome{}, err
@@ -214,14 +208,13 @@ func (h dialogHandler) newChange(details []any) *change {
 	return &change{action: cmp.Or(h.kind.logName, h.kind.name), needs: h.kind.need.String(), details: details}
 }
 
-// dialogPage is what dialog.templ shows.
 type dialogPage struct {
 	*dialog
 	Form    actionForm
 	State   string // the digest of dialog.state, which the form sends back
 	Plan    *plan  // nil before the preview
 	PlanID  string
-	Cluster string // the name of the cluster
+	Cluster string
 }
 
 // render responds with the form, or with the preview if shown.Plan is set. The page reports failure, which may be nil.

@@ -6,7 +6,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// dialogKind is an action with three steps: a form, a preview, and the change.
+// dialogKind is one of the console's actions.
 type dialogKind struct {
 	name    string  // its name in the URL and in the log
 	logName string  // its name in the log, if that differs
@@ -21,8 +21,7 @@ func (k dialogKind) path() string { return "/actions/" + k.name }
 // check returns an error if the visitor lacks the right for the action. query has the parameters of the action's URL.
 func (k dialogKind) check(r *request, query url.Values) error {
 	on := k.need.resource(query)
-	// A stranger is a visitor on another host who has not logged in. Whatever the ACLs allow, a stranger may not change the
-	// cluster's users, ACLs, quotas or broker settings.
+	// Whatever the ACLs allow, a stranger may not change the cluster's users, ACLs, quotas or broker settings.
 	if on == wholeCluster && r.isStranger() {
 		return errStranger
 	}
@@ -55,7 +54,6 @@ func (r *request) mayOpen(address string) bool {
 	return r.actions.enabled && kind.check(r, u.Query()) == nil
 }
 
-// dialogKinds has all actions of the console.
 var dialogKinds = []dialogKind{
 	{name: "edit-setting", section: configurationSection, need: needs(acl.AlterConfigs, theConfigured), open: editSetting},
 

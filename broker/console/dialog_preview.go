@@ -11,8 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 )
 
-// This file has the two pages of an action that come before its change: the form (a dialog), and the preview (a plan).
-
 // showFirstStep responds with the form, or with the preview if the dialog has no fields. input and failure are the entries and the
 // error of the user's previous attempt, and may be nil.
 func (h dialogHandler) showFirstStep(r *request, input url.Values, failure error) error {

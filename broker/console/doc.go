@@ -2,8 +2,6 @@
 //
 // It is an ordinary client of the cluster, connected as the user who has opened the page. It can therefore show only what
 // this user could ask for, and needs no access rules of its own. Only the few [localSettings] come directly from the broker.
-// If "actions" are enabled, such as deleting a topic, the console also changes the cluster as that user. dialog_handler.go has the
-// steps of an action, and dialog_kinds.go lists all actions.
 //
 // Some data exists on only one broker, such as the history of its metrics. The console asks that broker for it (package report),
 // so the consoles of all brokers show the same.
@@ -18,6 +16,19 @@
 //
 // Memory is bounded by limits on concurrent requests, on sessions and on open clients. Pages that ask for all partitions or
 // groups of the cluster also share a memory budget (reading_memory.go). Responses are cached only for a short time (cached.go).
+//
+// # Words
+//
+//   - An action changes the cluster as the user, if actions are enabled (dialog_kinds.go lists them). It has up to three steps.
+//     A [dialog] is its form. dialog.plan turns the input into a preview, the [plan]. plan.do makes the change once the user has
+//     confirmed it. The action stops if dialog.state changes between two steps. dialog.subject and plan.details go into the log.
+//   - A visitor is the person who has asked for a page. A stranger is a visitor on another host who has not logged in.
+//   - The frame surrounds the content of every page: the title, the name of the cluster, and the menu.
+//   - A [problem] is an error with a text for the user. A note is a sentence on a page that says what could not be read.
+//   - A reading is one run of the function that fills a cache, such as that of all partitions or all groups.
+//   - A type such as topicPage is what the template of the same name (topic_page.templ) shows.
+//
+// The packages share, relay and mirror define the words of queues, relay topics and mirrors. A "letter" is a dead letter.
 package console
 
 //go:generate go -C ../../scripts/tools tool templ generate -path ../../broker/console

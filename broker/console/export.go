@@ -15,7 +15,7 @@ import (
 
 // export sends all messages that a search finds as JSON Lines, in the format of "gracchus consume".
 func (ms *messages) export(r *request) error {
-	release, err := ms.downloads.acquire(r.Context()) // limits the downloads that run at the same time
+	release, err := ms.downloads.acquire(r.Context())
 	if err != nil {
 		return err
 	}
@@ -34,14 +34,14 @@ func (ms *messages) export(r *request) error {
 	if r.URL.Query().Get("partition") == "" && !page.Guessed {
 		q.Partitions = nil // all
 	}
-	ms.setDecoder(r.Context(), topic) // for messages that have a schema in a schema registry
+	ms.setDecoder(r.Context(), topic)
 	e := &exporter{response: r.response, topic: topic}
 	e.lines.Out = bufio.NewWriterSize(e, 32<<10)
 	err = topic.Each(r.Context(), *q, e.message, e.undecoded)
 	if err != nil && !e.begun { // nothing has been sent, so the user can still get an error page
 		return asTopicProblem(name, err)
 	}
-	e.end(err) // reports an error inside the file
+	e.end(err)
 	return nil
 }
 
@@ -70,7 +70,6 @@ func (e *exporter) Write(b []byte) (int, error) {
 	return e.response.Write(b)
 }
 
-// message writes the line of one message.
 func (e *exporter) message(m records.Copy) error {
 	if m.Unreadable != nil {
 		return e.problem("the batch at offset %d of partition %d cannot be read: %v", m.Offset, m.Partition, m.Unreadable)
@@ -119,6 +118,6 @@ func (e *exporter) end(err error) {
 	_, _ = e.Write(nil) // sets the HTTP headers if the file is empty
 	if err != nil {
 		_ = http.NewResponseController(e.response).Flush()
-		panic(http.ErrAbortHandler) // net/http recovers this, and breaks the connection
+		panic(http.ErrAbortHandler)
 	}
 }

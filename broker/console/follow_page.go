@@ -25,7 +25,6 @@ const (
 	maxLivePolls  = 4                      // the most polls at a time, so that many tabs leave room for other pages
 )
 
-// followPage is what follow_page.templ shows.
 type followPage struct {
 	*messagesPage
 	Skipped int64 // the number of offsets that were skipped since the page was opened
@@ -51,7 +50,7 @@ func (ms *messages) follow(r *request) error {
 		title:        "Live messages of " + name,
 		scripts:      []string{"follow.js"},
 		content:      p.html(),
-		neverReloads: true, // the script updates the page
+		neverReloads: true,
 	})
 }
 
@@ -81,7 +80,7 @@ func (ms *messages) readNew(r *request, name string) (*followPage, error) {
 		}
 		values.Set("partition", "0")
 	}
-	p, q, err := parseMessageQuery(values, topic) // p is the page to fill, and q says which messages to read
+	p, q, err := parseMessageQuery(values, topic)
 	if err != nil {
 		return nil, err
 	}

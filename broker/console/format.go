@@ -36,7 +36,6 @@ func formatBytes(n int64) string {
 	return text.Bytes(n, text.Binary)
 }
 
-// formatPercent writes which part of a whole something is.
 func formatPercent(part, whole int64) string {
 	if whole <= 0 || part < 0 {
 		return "–"

@@ -7,13 +7,10 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
-// The frame is what surrounds the content of every page of the console: the title, the name of the cluster, and the menu. This
-// file computes some of these parts, and the type frame is in render.go. A visitor is the person who has asked for the page.
-
 // clusterName tells people which cluster they look at. Both functions may be nil.
 type clusterName struct {
-	configured func() string // returns the name that the operator has set
-	address    func() string // returns the address of this broker
+	configured func() string
+	address    func() string
 }
 
 // nameFor returns the name that a visitor may see, or "". Everybody sees the configured name, even before a login. Without one,

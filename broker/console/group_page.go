@@ -13,7 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
-// groupPage is what group_page.templ shows.
 type groupPage struct {
 	admin.Group
 	Epochs     bool // the group has epochs and target assignments
@@ -44,7 +43,7 @@ func showGroup(r *request) error {
 	if group.Err != nil && !group.Missing() { // Missing: the group does not exist, but may have committed offsets to show
 		return group.Err
 	}
-	if group.IsQueue() { // a share group has a page of its own
+	if group.IsQueue() {
 		return r.redirect(address("/queue", nil, "id", name))
 	}
 	lags, endsErr := admin.Lags(r.Context(), r.client, group) // there is a result for the group even with an error
@@ -57,7 +56,7 @@ func showGroup(r *request) error {
 		}
 	}
 	notes := append(lossNotes(r, group, lag), lagNotes(lag, endsErr)...)
-	if group.Streams != nil { // a Kafka Streams application has a page of its own too
+	if group.Streams != nil {
 		return showStreamsGroup(r, streamsGroup{Group: group, lag: lag, query: r.URL.Query()}, notes)
 	}
 	p := groupPage{
@@ -97,7 +96,7 @@ func lagNotes(lag admin.GroupLag, endsErr error) (notes []string) {
 
 // groupPartitions is one page of the partitions of a group.
 type groupPartitions struct {
-	List *list // the state of the search, the order and the paging
+	List *list
 	Rows []admin.PartitionLag
 }
 
@@ -109,7 +108,6 @@ func newGroupPartitions(query url.Values, lag admin.GroupLag) (p groupPartitions
 	return p
 }
 
-// lagOrders are the columns by which the partitions of a group can be sorted.
 var lagOrders = map[string]order[admin.PartitionLag]{
 	"topic": {compare: admin.PartitionLag.Compare},
 	"lag":   bySize(admin.PartitionLag.Lag),

@@ -13,7 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
-// groupList is what the user can see of all groups except queues (share groups).
+// groupList is what the user can see of all groups except queues.
 type groupList struct {
 	Groups []groupSummary        // by name
 	Lags   map[string][]topicLag // for each topic, the lags of the groups with committed offsets there, in the order of Groups
@@ -66,7 +66,7 @@ func (r *request) listGroups(ctx context.Context) ([]admin.Group, error) {
 		return nil, err
 	}
 	groups, err := admin.ListGroupsAt(ctx, r.client, brokers)
-	r.memory.sawGroups(len(groups)) // lets r.memory estimate how much the next reading needs
+	r.memory.sawGroups(len(groups))
 	return groups, err
 }
 
@@ -83,8 +83,8 @@ func (r *request) readGroups(ctx context.Context) (*groupList, error) {
 	consumers, _ := admin.SplitGroups(listed)
 	// The metadata is requested only if a group has offsets, and at most once.
 	metadata := sync.OnceValues(func() (*kmsg.MetadataResponse, error) { return r.metadata(ctx) })
-	var failures []error // the errors of single groups
-	var endsErr error    // the first error in reading the end offsets of partitions
+	var failures []error
+	var endsErr error
 	// Read a part of the groups at a time, so that their offsets fit into memory.
 	for some := range admin.GroupsInParts(ctx, consumers) {
 		lags, err := admin.LagsAt(ctx, r.client, some, func(context.Context) (*kmsg.MetadataResponse, error) { return metadata() })

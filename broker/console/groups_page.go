@@ -7,11 +7,10 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 )
 
-// groupsPage is what groups_page.templ shows.
 type groupsPage struct {
-	List   *list      // the search text, the order and the page number
-	Groups []groupRow // the rows of the current page
-	Notes  []string   // say what is missing from the page
+	List   *list
+	Groups []groupRow
+	Notes  []string // say what is missing from the page
 }
 
 type groupRow struct {
@@ -19,7 +18,6 @@ type groupRow struct {
 	MemberCount int
 }
 
-// groupOrders are the columns by which the list of groups can be sorted.
 var groupOrders = map[string]order[groupSummary]{
 	"name":  {compare: func(a, b groupSummary) int { return strings.Compare(a.Name, b.Name) }},
 	"state": {compare: func(a, b groupSummary) int { return strings.Compare(a.State, b.State) }},
@@ -33,7 +31,6 @@ func showGroups(r *request) error {
 	if err != nil {
 		return err
 	}
-	// choose filters by name, sorts, and returns one page, all as the URL says. The default order is by lag.
 	rows, l := choose("/groups", r.URL.Query(), all.Groups, func(g groupSummary) string { return g.Name }, groupOrders, "lag")
 	p := groupsPage{List: l, Notes: all.Notes}
 	var names []string

@@ -12,11 +12,11 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/console/history"
 )
 
-// Each broker keeps a history in memory: time series about itself, its topics, and the groups and queues (share groups) that it
-// coordinates. This file asks the brokers for these series, and turns them into the plots of the console's pages.
+// Each broker keeps a history in memory: time series about itself, its topics, and the groups and queues that it coordinates. This
+// file asks the brokers for these series, and turns them into the plots of pages.
 //
 // A span is the period that the plots show. A series has one or more quantities, such as bytes in and bytes out. newPlot draws one
-// line per quantity: its last arguments are the lines' titles and the quantities' indexes. Notes are sentences shown with the plots.
+// line per quantity: its last arguments are the lines' titles and the quantities' indexes.
 
 // histories has the responses of some brokers to one query for their history.
 type histories struct {
@@ -79,7 +79,6 @@ func (h histories) notes() (notes []string) {
 	return notes
 }
 
-// liveBrokers returns the ids of the brokers that are alive, sorted.
 func (r *request) liveBrokers(ctx context.Context) ([]int32, error) {
 	meta, err := admin.Brokers(ctx, r.client.SeedBrokers()[0])
 	if err != nil {
@@ -100,7 +99,6 @@ func throughputPlot(span history.Span, s history.Samples) *plot {
 		[]string{"In", "Out"}, history.BytesIn, history.BytesOut)
 }
 
-// clusterPlots returns the plot for the start page.
 func (r *request) clusterPlots() *plots {
 	p, span := newPlots(r.Request)
 	brokers, err := r.liveBrokers(r.Context())
@@ -153,7 +151,6 @@ func (r *request) ofCoordinator(coordinator int32, kind report.Kind, span histor
 	}
 }
 
-// groupPlots returns the plots for the page of a group.
 func (r *request) groupPlots(group string, coordinator int32) *plots {
 	const lagInterval = 30 * time.Second // how often the coordinator measures the lag
 	p, span := newPlots(r.Request)

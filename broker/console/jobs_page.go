@@ -12,10 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
-// This file has the page that lists the jobs of a queue. A queue is a share group, its records are called jobs, and its
-// members are called workers.
-
-// maxJobRows is how many jobs a page lists.
 const maxJobRows = 100
 
 // jobsPage is what jobs_page.templ shows. The embedded peek.Result supplies Jobs, More, Gaps, Keyless and Provisional.
@@ -55,7 +51,7 @@ func (ms *messages) showJobs(r *request) error {
 	}
 	ctx, cancel = context.WithTimeout(r.Context(), pageTimeout)
 	defer cancel()
-	release, err := ms.reading.acquire(ctx) // limits how many pages read records at a time
+	release, err := ms.reading.acquire(ctx)
 	if err != nil {
 		return err
 	}

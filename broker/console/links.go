@@ -9,10 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file builds the tabs and the action buttons of the console's pages. Each of them is a link, of the type linkView.
-// A page's subject is in its URL, as in /topic?name=orders. A queue is a share group.
-//
-// address(path, nil, name, value, ...) builds such a URL, and leaves out the parameters whose value is empty.
+// address(path, nil, name, value, ...) builds the URL of a link, such as /topic?name=orders, and leaves out the parameters
+// whose value is empty.
 
 // pageSubject returns the topic or the queue that a page is about. Both are empty if it is about neither.
 func pageSubject(u *url.URL) (topic, queue string) {
@@ -79,7 +77,6 @@ func groupTabs(u *url.URL, g admin.Group) []linkView {
 	return append(all, linkView{Title: "Settings", Address: address("/configuration", nil, "group", g.Name), Current: u.Path == "/configuration"})
 }
 
-// link returns a link. parameters has names and values, alternating.
 func link(title, path string, parameters ...string) linkView {
 	return linkView{Title: title, Address: address(path, nil, parameters...)}
 }

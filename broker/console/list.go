@@ -8,7 +8,6 @@ import (
 	"strings"
 )
 
-// rowsPerPage is how many rows of a long list a page shows.
 const rowsPerPage = 100
 
 // list says which rows of a long list a page shows. The rows are filtered by Search, sorted by one column, and split into pages.

@@ -23,7 +23,7 @@ type logins struct {
 	authenticate func(user, password string) error
 	attempts     *authlimit.Limit // limits the failed logins
 	sessions     *sessions
-	layout       *layout // writes a page with its frame, which has the menu
+	layout       *layout
 	logger       *slog.Logger
 }
 
@@ -41,7 +41,6 @@ type visitor struct {
 
 func (v visitor) isOnLoginPage() bool { return v.path == "" }
 
-// visitor returns the part of a visitor that follows from the request's path and session.
 func (l *logins) visitor(r *http.Request) visitor {
 	v := visitor{path: r.URL.RequestURI()}
 	if s := l.session(r); s != nil {

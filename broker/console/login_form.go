@@ -11,7 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/authlimit"
 )
 
-// loginForm is the page on which users log in.
 type loginForm struct {
 	User  string
 	To    string // the page that the user wanted to see
@@ -89,7 +88,7 @@ func (l *logins) logOut(w http.ResponseWriter, r *http.Request) {
 	if s := l.session(r); s != nil && s.hasLogin() {
 		l.sessions.end(s)
 	}
-	http.SetCookie(w, cookie(r, "", -1)) // deletes the cookie
+	http.SetCookie(w, cookie(r, "", -1))
 	http.Redirect(w, r, "/", http.StatusSeeOther)
 }
 

@@ -16,7 +16,6 @@ func (p *messagePage) setLinks(m search.Message, query url.Values) {
 	p.setListLinks(m)
 }
 
-// setFormTabs sets the tabs that choose the form of the value.
 func (p *messagePage) setFormTabs(query url.Values) {
 	tab := func(title string, f form) linkView {
 		return linkView{Title: title, Address: valueURL(query, f), Current: p.Value.Form == f}
@@ -24,7 +23,6 @@ func (p *messagePage) setFormTabs(query url.Values) {
 	p.Views = []linkView{tab("Text", asText), tab("JSON", asJSON), tab("Hex", asHex)}
 }
 
-// setRangeLinks sets the links to the previous and the next range of the value.
 func (p *messagePage) setRangeLinks(m search.Message, query url.Values) {
 	rangeURL := func(from int) string {
 		return withParameter(valueURL(query, p.Value.Form), "from", strconv.Itoa(from))
@@ -57,7 +55,6 @@ func downloadURL(query url.Values, part string) string {
 	return address("/download", withoutParameters(query, "as", "from"), "part", part)
 }
 
-// setListLinks sets the links to the lists of the messages before and after m.
 func (p *messagePage) setListLinks(m search.Message) {
 	samePartition := url.Values{"topic": {p.Topic}, "partition": {strconv.Itoa(int(m.Partition))}}
 	listURL := func(start int64) string {

@@ -18,10 +18,6 @@ const (
 	keyBytes          = 4 << 10 // the most bytes of a key on a page
 )
 
-// Package search reads a key, a value or a header as raw bytes (search.Content). It also decodes the bytes into JSON if they name a
-// schema in the schema registry. This file turns the bytes or the JSON into text for display.
-
-// messagePage is what message_page.templ shows.
 type messagePage struct {
 	search.Message
 	Topic      string
@@ -29,19 +25,19 @@ type messagePage struct {
 	Key, Value contents // formatted for display, as text, JSON or hex
 	KeyJSON    contents // the decoded key, if there is one
 	// A key or a value that seems to be a binary number is also shown as that number.
-	KeyNumber   string // the number in the key, or ""
-	ValueNumber string // the number in the value, or ""
+	KeyNumber   string
+	ValueNumber string
 	Headers     []headerRow
 	Views       []linkView // the tabs that choose the form of the value
 	NoJSON      bool       // the user wanted JSON, but the value is not JSON, or is too long to indent
 	From, To    int        // the range of the value's bytes that the page shows
 	// These URLs lead to other ranges of a long value. Each is empty if there is no such range.
-	PreviousRangeURL string // the previous range
-	NextRangeURL     string // the next range
+	PreviousRangeURL string
+	NextRangeURL     string
 
 	// These URLs lead to the list of the partition's messages.
-	EarlierMessagesURL string // the messages before this one
-	LaterMessagesURL   string // the messages after this one
+	EarlierMessagesURL string
+	LaterMessagesURL   string
 
 	KeyDownloadURL   string // the URL that downloads the key; "" if the page shows all of it
 	ValueDownloadURL string // the URL that downloads the value; "" if it is empty

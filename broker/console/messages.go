@@ -21,9 +21,9 @@ const (
 // messages reads and decodes messages for pages and downloads. It is safe for concurrent use.
 type messages struct {
 	registry  *schemas.Registry // the schema registry; may be nil, which its methods allow
-	reading   semaphore         // limits the pages that read messages
-	downloads semaphore         // limits the downloads
-	following semaphore         // limits the polls of the "Live" page, which shows messages as they arrive
+	reading   semaphore
+	downloads semaphore
+	following semaphore // limits the polls of the "Live" page, which shows messages as they arrive
 }
 
 func newMessages(registry *schemas.Registry) *messages {

@@ -15,8 +15,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// This file has the console's page that lists or searches the messages of a topic.
-
 const (
 	messagesPerPage = 50
 	searchTime      = 2 * time.Second  // limits one search; the user then sees how far it has come, and can continue
@@ -25,7 +23,6 @@ const (
 	maxMerged = 500
 )
 
-// messagesPage is what messages_page.templ shows.
 type messagesPage struct {
 	Topic      string
 	Partitions int
@@ -43,7 +40,7 @@ type messagesPage struct {
 	Done, Total   int64 // the number of offsets seen since the search began, and that number plus Left
 
 	// These are the URLs of links. Each is empty if there is nothing to link to.
-	GoOn           string // continues the search
+	GoOn           string
 	Other          string // searches in the other direction
 	Everywhere     string // searches all partitions instead of the guessed one
 	Oldest, Newest string
@@ -96,7 +93,7 @@ func (p *messagesPage) seen() string {
 
 func (ms *messages) showMessages(r *request) error {
 	name := r.URL.Query().Get("topic")
-	topic, release, err := ms.open(r.Context(), r.client, name) // waits if too many pages are reading
+	topic, release, err := ms.open(r.Context(), r.client, name)
 	if err != nil {
 		return asTopicProblem(name, err)
 	}
@@ -144,9 +141,7 @@ func (p *messagesPage) setLinks(values url.Values, found *search.Page) {
 	if p.Back {
 		sameWay, otherWay = otherWay, sameWay
 	}
-	// The function address builds a URL with the given parameters. Its further arguments are pairs of a name and a new value, such
-	// as "back", "1". An empty value removes the parameter.
-	sameSearch := withoutParameters(values, "at", "back", "done") // the search of this page, from its start
+	sameSearch := withoutParameters(values, "at", "back", "done")
 	if found.Left > 0 {
 		p.GoOn = address("/messages", values, "at", text.Join(found.Next, ","), "back", sameWay, "done", strconv.FormatInt(p.Done, 10))
 	}

@@ -9,8 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
-// mirroredTopic has the mirror that a topic belongs to, and the topic's state in it. A mirror copies topics from another cluster.
-// Both fields are empty for other topics.
+// mirroredTopic has the mirror that a topic belongs to, and the topic's state in it. Both fields are empty for other topics.
 type mirroredTopic struct {
 	Mirror string
 	State  mirrorconfig.State

@@ -11,16 +11,15 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// mirrorsPage is what mirrors_page.templ shows: one mirror, and links to the others. A mirror copies topics from another cluster.
+// mirrorsPage shows one mirror, and links to the others.
 type mirrorsPage struct {
 	Choices  []linkView
 	Mirror   *mirrors.Mirror // nil if there is none
 	Progress mirrors.Progress
-	List     *list         // the state of the search, the order and the paging
+	List     *list
 	Rows     []mirrors.Row // the topics on the current page
 }
 
-// mirrorOrders are the columns by which the topics can be sorted. down means that the highest value comes first by default.
 var mirrorOrders = map[string]order[mirrors.Row]{
 	"name":    {compare: func(a, b mirrors.Row) int { return cmp.Compare(a.Topic, b.Topic) }},
 	"state":   {down: true, compare: func(a, b mirrors.Row) int { return cmp.Compare(mirrorUrgency(a.State), mirrorUrgency(b.State)) }},
@@ -66,7 +65,6 @@ func showMirrors(r *request) error {
 			p.Mirror = m
 			p.Progress = m.Progress()
 			topicOf := func(row mirrors.Row) string { return row.Topic }
-			// Filter and sort the rows as the query says, by state unless it names an order, and keep one page.
 			p.Rows, p.List = choose(mirrorsSection.Path, r.URL.Query(), m.Rows(), topicOf, mirrorOrders, "state")
 			p.List.SearchLabel = "Topic contains"
 		}

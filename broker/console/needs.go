@@ -9,8 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// need says which rights an action needs. An action is a change that a user can make in the console, such as deleting a topic.
-// The need decides whether a page shows the action's button, and gives the text of a refusal.
+// need says which rights an action needs. It decides whether a page shows the action's button, and gives the text of a refusal.
 type need struct {
 	operation acl.Operation
 	on        target
@@ -31,8 +30,8 @@ const (
 	// theConfigured is the resource whose settings the action changes. The parameter "topic", "queue" or "group" names it.
 	// Without these, it is a broker, whose settings need a right on the cluster. The text lists all these cases.
 	theConfigured target = "the topic, on the group or queue, or for a broker on the cluster"
-	// theResendID is the transactional id with which a queue's dead letters are sent back to their topics. The queue, which is a
-	// share group, is in the parameter "id".
+	// theResendID is the transactional id with which a queue's dead letters are sent back to their topics. The queue is in the
+	// parameter "id".
 	theResendID target = "the transactional id gracchus.resend.QUEUE"
 	// aNewTopic and aNewQueue have no name until the user has typed it. A right on the cluster also allows creating a topic.
 	aNewTopic target = "the topic or on the cluster"

@@ -8,9 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/newtopic"
 )
 
-// This file has the code that the dialogs for new queues and for new relay topics share. Both create topics too. A dialog first
-// shows a preview (a plan), whose table (a sheet) lists the steps. plan.details has the attributes for the log line of the action.
-
 // sizeFields returns the fields that [request.newSize] reads.
 func sizeFields() []field {
 	return []field{
@@ -37,7 +34,7 @@ func (s *sheet) addNewTopics(topics ...newtopic.Planned) {
 		if t.Safety.Replicas > 0 {
 			facts[1] = counted(int64(t.Safety.Replicas), "replica")
 		}
-		if t.LeadersOf != "" { // the new topic gets the same leaders as the topic LeadersOf
+		if t.LeadersOf != "" {
 			facts = append(facts, "the leaders of "+t.LeadersOf)
 		}
 		if t.Kind != newtopic.Relay { // a relay topic's settings get rows of their own, from addSettings
@@ -50,7 +47,7 @@ func (s *sheet) addNewTopics(topics ...newtopic.Planned) {
 // addSettings adds settings to the plan's sheet, which comes from newStepSheet, and to the action's log line.
 func (p *plan) addSettings(settings map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		p.Sheet.add("Set", name, withHint(name, settings[name])) // withHint adds what the value means
+		p.Sheet.add("Set", name, withHint(name, settings[name]))
 	}
 	p.details = append(p.details, "configuration", strings.Join(settingLines(settings), "\n"))
 }

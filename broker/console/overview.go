@@ -20,7 +20,7 @@ type overview struct {
 	Brokers    []brokerSummary
 	Topics     []topicSummary // sorted by name
 	Dirs       []logDir       // sorted by broker and path
-	Notes      []string       // what is missing, and why
+	Notes      []string
 }
 
 type brokerSummary struct {

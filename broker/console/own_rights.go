@@ -11,7 +11,6 @@ import (
 // for the "authorized operations" of a resource. Where they give none, it evaluates the ACLs of the broker in which the console
 // runs. The function r.local.acls returns these ACLs. It is nil if that broker has no authorizer.
 
-// resource is something that ACLs protect.
 type resource struct {
 	kind acl.ResourceType
 	name string
@@ -44,7 +43,6 @@ func (r *request) lacks(o acl.Operation, on resource) bool {
 	if allowed != 0 {
 		return !allowed.Has(o)
 	}
-	// The brokers have given no answer, so evaluate the ACLs here, if this broker has an authorizer.
 	if r.local.acls == nil {
 		return false
 	}

@@ -125,7 +125,7 @@ func draw(values []float64, top float64) (path, area string) {
 type plots struct {
 	Plots []*plot
 	Spans []linkView
-	Notes []string // what is missing, and why
+	Notes []string
 }
 
 var spanNames = []struct {

@@ -14,7 +14,6 @@ import (
 	adminexplain "github.com/gracchus-mq/gracchus/admin/explain"
 )
 
-// problem is an error page. Handlers return it as an error.
 type problem struct {
 	status  int
 	title   string
@@ -24,12 +23,11 @@ type problem struct {
 
 func (p problem) Error() string { return p.title }
 
-// asProblem returns the page for an error of a handler.
 func asProblem(err error) problem {
 	if p, ok := errors.AsType[problem](err); ok {
 		return p
 	}
-	status := http.StatusBadGateway // the console is a client of the cluster, so other errors come from there
+	status := http.StatusBadGateway
 	if admin.IsDenial(err) {
 		status = http.StatusForbidden
 	}

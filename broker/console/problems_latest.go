@@ -13,8 +13,7 @@ import (
 //   - diagnosisSoon, for the start page, waits briefly for a new one.
 //   - awaitDiagnosis, for the page Problems, waits as long as the request allows.
 //
-// Reading the cluster takes memory in proportion to its partitions and groups. All such readings share one budget, r.memory.
-// A cluster is "large" if one reading needs much of that memory.
+// A cluster is "large" if one reading needs much of the memory budget, r.memory.
 
 const (
 	// reuseDiagnosisFor is the pause after a diagnosis. During it, not even the pages that list problems run a new one.

@@ -12,7 +12,7 @@ import (
 // problems_page.templ shows it, and also uses checked and afterAffected.
 type diagnosis struct {
 	Problems  []diagnose.Problem
-	Notes     []string // what could not be checked, and why
+	Notes     []string
 	Evictions []string // describes the evictions of brokers that have ended recently
 	// Count is the number of problems. Problems has fewer if one check has found very many.
 	Count int
@@ -49,7 +49,7 @@ const (
 )
 
 func showProblems(r *request) error {
-	d, err := r.awaitDiagnosis(r.Context()) // calls readDiagnosis, unless the last result is still cached
+	d, err := r.awaitDiagnosis(r.Context())
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 		VisitLimit: pingLimit,
 		Patience:   responseTimeout, // for each later response
 	})
-	r.memory.sawGroups(found.Groups) // the console estimates the memory for later pages from the number of groups
+	r.memory.sawGroups(found.Groups)
 	problems := found.Problems()
 	shown, omissionNotes := diagnose.Shorten(problems)
 	notes := append(uncheckedNotes(found.Gaps), omissionNotes...)

@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
-// holdups sums up, over all partitions, what slows a queue (a share group) down. It returns pairs of a label and a value
-// for the queue's page, and leaves out what is zero. A job is a record, and a worker has a lock on each job that it works on.
+// holdups sums up, over all partitions, what slows a queue down. It returns pairs of a label and a value for the queue's page,
+// and leaves out what is zero.
 func holdups(q *diagnose.Queue, now time.Time) (facts []queueRule) {
 	var (
 		waitingForKey int64 // jobs that wait for an earlier job with the same key

@@ -9,13 +9,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
-// This file has the console's page about one queue, which is a share group. When a queue gives a record up, the broker can write a
-// "dead letter" about it to the queue's dead letter topic. The page shows the newest of these letters.
-
-// queuePage is what queue_page.templ shows.
 type queuePage struct {
-	queueRow                                 // the queue's state and totals
-	List           *list                     // divides the table of partitions into pages
+	queueRow       // the queue's state and totals
+	List           *list
 	Shown          []diagnose.QueuePartition // the partitions on the current page
 	Members        []admin.GroupMember
 	Delivery       []queueRule // the settings about dispatch: which member gets which record
@@ -26,7 +22,6 @@ type queuePage struct {
 	Notes          []string
 }
 
-// letterRow is a dead letter.
 type letterRow struct {
 	Partition    int32
 	Offset, Time int64
@@ -38,7 +33,6 @@ type letterRow struct {
 	Cause      string
 }
 
-// showQueue renders the page of the queue that the URL names. ms reads the records of topics for the console.
 func showQueue(r *request, ms *messages) error {
 	name := r.URL.Query().Get("id")
 	ctx, cancel := context.WithTimeout(r.Context(), stepTimeout)
@@ -51,7 +45,7 @@ func showQueue(r *request, ms *messages) error {
 		queueRow: newQueueRow(q), List: &list{Path: "/queue", query: r.URL.Query()}, Members: g.Members,
 		Delivery: deliveryRules(q.Settings), Rules: queueRules(q.Settings), Plots: r.queuePlots(q), Notes: queueNotes(q),
 	}
-	p.Shown = paginate(p.List, q.Partitions) // the rows of the page that the URL selects
+	p.Shown = paginate(p.List, q.Partitions)
 	if q.DeadLetterTopic != "" && !q.DeadLetterTopicMissing {
 		p.Letters, err = ms.readLetters(r, q)
 		if err != nil {

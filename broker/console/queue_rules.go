@@ -9,7 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
-// queueRule is a setting of a queue (a share group) as the queue's page shows it, such as {"Order", "By key"}.
+// queueRule is a setting of a queue as the queue's page shows it, such as {"Order", "By key"}.
 type queueRule struct{ Name, Value string }
 
 // deliveryRules describes the settings that decide which of the queue's consumers gets which record. settings has the queue's

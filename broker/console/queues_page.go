@@ -14,11 +14,10 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
-// queuesPage is what queues_page.templ shows: the list of all queues (share groups).
 type queuesPage struct {
-	List  *list // the search, the sort order and the page number
+	List  *list
 	Rows  []queueRow
-	Notes []string // sentences about what could not be read
+	Notes []string
 }
 
 // queueRow is a share group with the sums of its partitions.
@@ -73,8 +72,7 @@ func (r *request) readQueues(ctx context.Context) (*queueList, error) {
 	return l, nil
 }
 
-// queue returns a share group with the state of its partitions. patience is the timeout of each round of requests. If there is no
-// such queue, the error is of the type "problem", which the console shows as an error page.
+// queue returns a share group with the state of its partitions. patience is the timeout of each round of requests.
 func (r *request) queue(ctx context.Context, name string, patience time.Duration) (admin.Group, diagnose.Queue, error) {
 	g, err := r.queueGroup(ctx, name)
 	if err != nil {
@@ -116,7 +114,6 @@ func queueNotes(queues ...diagnose.Queue) (notes []string) {
 	return notes
 }
 
-// queueOrders are the columns by which the list of queues can be sorted.
 var queueOrders = map[string]order[queueRow]{
 	"name":           {compare: func(a, b queueRow) int { return strings.Compare(a.Name, b.Name) }},
 	"ready":          bySize(func(q queueRow) int64 { return q.Sum.Ready }),
@@ -131,7 +128,6 @@ func showQueues(r *request) error {
 		return err
 	}
 	p := queuesPage{Notes: all.Notes}
-	// choose applies the search, the sort order and the page number of the URL.
 	const defaultOrder = "name"
 	searchedText := func(q queueRow) string { return q.Name }
 	p.Rows, p.List = choose("/queues", r.URL.Query(), all.Rows, searchedText, queueOrders, defaultOrder)

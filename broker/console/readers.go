@@ -13,11 +13,11 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/clientstatus"
 )
 
-// readers is what readers.templ shows: the groups and queues (share groups) that read a topic.
+// readers has the groups and queues that read a topic.
 type readers struct {
 	Rows  []readerRow // those with the most lag first
 	More  int         // the number of rows that do not fit on the page
-	Notes []string    // sentences that tell the user which data is missing
+	Notes []string
 }
 
 type readerRow struct {
@@ -75,8 +75,6 @@ func (r *request) groupsReading(topic string) readers {
 	var waitErr error // readAssignments itself never fails, so this means that the wait for it has ended without a result
 	var reading sync.WaitGroup
 	reading.Go(func() {
-		// The user's session caches the result of readAssignments for keepTime. That call takes much memory in a large cluster, so
-		// the cache first waits in r.memory.admit until the console's memory budget has room for it.
 		cache := &r.session.assigned
 		members, waitErr = cache.getWithAdmission(r.Context(), r.memory.admit, keepTime, r.readAssignments)
 	})

@@ -11,15 +11,14 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
 
-// A "reading" is the work of a page that asks for all partitions or groups of the cluster. These constants estimate the memory
-// that it holds at its peak, most of which is the metadata.
+// These constants estimate the memory that a reading of all partitions or groups holds at its peak, most of which is the
+// metadata.
 const (
 	bytesPerPartition = 250
 	bytesPerGroup     = 1000
 )
 
 const (
-	// admitTimeout is how long a reading waits for its memory.
 	admitTimeout = time.Minute
 	// A cluster is large if a reading needs more than largeBytes. That is about 50,000 partitions.
 	largeBytes = 12 << 20

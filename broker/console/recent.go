@@ -6,7 +6,6 @@ import (
 	"time"
 )
 
-// recentTime is how long a value stays in a recent.
 const recentTime = 15 * time.Minute
 
 // recent keeps values from one HTTP request for a later one, by id. For example, it keeps the preview of an action until the

@@ -19,14 +19,9 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/header"
 )
 
-// This file has the page about one relay topic. The brokers pass the records of such a topic on to target topics. A record is
-// "pending" while it waits for its time, or for its producer's decision to commit it. Records that cannot be passed on go to
-// the relay's "failed topic".
-
-// relayPage is what relay_page.templ shows.
 type relayPage struct {
-	relayRow                                // the sums over the partitions; its field Uncounted counts those that have not reported
-	List          *list                     // divides the partitions into pages
+	relayRow      // the sums over the partitions; its field Uncounted counts those that have not reported
+	List          *list
 	Shown         []diagnose.RelayPartition // the partitions on this page
 	Next          []pendingRow              // the pending records that are due first
 	Failed        []failedRow               // the newest records of the failed topic
@@ -34,13 +29,11 @@ type relayPage struct {
 	Notes         []string
 }
 
-// pendingRow is a pending record.
 type pendingRow struct {
 	relaystatus.Record
 	Partition int32
 }
 
-// failedRow is a record of the failed topic.
 type failedRow struct {
 	search.Message
 	Error, Target, Source string // from the headers that the broker has added
@@ -64,7 +57,7 @@ func showRelay(r *request, ms *messages) error {
 	return r.show(page{title: topic.Name, content: p.html()})
 }
 
-// relay returns one relay topic. If there is no such topic, the error has the type problem, which the console shows as a page.
+// relay returns one relay topic.
 func (r *request) relay(name string) (diagnose.RelayTopic, error) {
 	var none diagnose.RelayTopic
 	missing := problem{status: http.StatusNotFound, title: "There is no such relay topic",
@@ -136,7 +129,7 @@ func (ms *messages) readNewest(r *request, name string, lastCount int) (rows []m
 		return nil, err
 	}
 	defer done()
-	if topic.Partitions() > maxMerged { // a page lists the records of at most this many partitions together
+	if topic.Partitions() > maxMerged {
 		return nil, fmt.Errorf("it has more than %d partitions", maxMerged)
 	}
 	found, err := topic.Search(ctx, search.Query{Back: true, Limit: relaystatus.MaxListed, Time: searchTime})

@@ -13,10 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
-// relaysPage is what relays_page.templ shows: the list of relay topics. The brokers copy the records of a relay topic to other
-// topics, at once or after a delay. A record that cannot be passed on is copied to the relay topic's "failed topic".
 type relaysPage struct {
-	List  *list // divides the rows into pages
+	List  *list
 	Rows  []relayRow
 	Notes []string
 }
@@ -52,7 +50,7 @@ func (r relayRow) overdue() string {
 	return formatOverdue(r.Sum.OverdueMS)
 }
 
-// failedCopies returns the number of copies that went to the failed topic, for all causes together.
+// failedCopies returns the number of records that went to the failed topic, for all causes together.
 func failedCopies(p relaystatus.Partition) (sum int64) {
 	for _, n := range p.Failed {
 		sum += n
@@ -60,7 +58,6 @@ func failedCopies(p relaystatus.Partition) (sum int64) {
 	return sum
 }
 
-// formatOverdue formats a delay in whole seconds.
 func formatOverdue(ms int64) string {
 	return formatDuration(time.Duration(max(ms, 0)/1000) * time.Second)
 }

@@ -12,20 +12,16 @@ import (
 	"github.com/a-h/templ"
 )
 
-// This file writes the pages of the web console. A "visitor" is the person who asks for a page, and an "action" is a change to
-// the cluster that the console offers, such as deleting a topic.
-
 // page is what a handler shows.
 type page struct {
 	title        string
 	scripts      []string // files in static/
 	content      templ.Component
-	actions      []linkView // the links to actions
+	actions      []linkView
 	tabs         []linkView // the links to other pages about the same thing; if nil, they follow from the URL
 	neverReloads bool
 }
 
-// frame has the data for frame.templ, which draws the menu and all else around the content of a page.
 type frame struct {
 	page
 	visitor
@@ -34,7 +30,7 @@ type frame struct {
 	Cluster         string // the name of the cluster; "" if the visitor may not see one
 	Server          string // the broker and its version
 	Now             time.Time
-	Files           files // the static files, such as scripts
+	Files           files
 }
 
 // layout writes pages with the frame around them. It does not change after New.
@@ -50,9 +46,8 @@ type layout struct {
 // A page may reload itself at an interval between these numbers of seconds.
 const minRefresh, maxRefresh = 2, 3600
 
-// show responds with a page.
 func (r *request) show(p page) error {
-	v := r.visitorWithProblems() // the visitor, with the number of the cluster's problems for the menu
+	v := r.visitorWithProblems()
 	// The parameter "refresh" makes the browser reload the whole page at intervals, which needs no script.
 	seconds, err := strconv.Atoi(r.URL.Query().Get("refresh"))
 	if err == nil && seconds >= minRefresh && seconds <= maxRefresh {
@@ -65,18 +60,16 @@ func (r *request) show(p page) error {
 	if r.actions.enabled {
 		p.actions = append(p.actions, actionLinks(r)...)
 	}
-	p.actions = offered(r, p.actions...) // drops the actions that are off, or that the visitor may not take
+	p.actions = offered(r, p.actions...)
 	r.layout.write(r.response, http.StatusOK, v, p)
 	return nil
 }
 
-// redirect sends the browser to another page.
 func (r *request) redirect(address string) error {
 	http.Redirect(r.response, r.Request, address, http.StatusSeeOther)
 	return nil
 }
 
-// fail responds with an error page that describes p.
 func (l *layout) fail(w http.ResponseWriter, v visitor, p problem) {
 	if p.reloads {
 		w.Header().Set("Refresh", strconv.Itoa(minRefresh))

@@ -37,7 +37,7 @@ type rightsPage struct {
 	Principal string
 	Fields    []field // the form with the question
 	Notes     []string
-	List      *list // divides Rights into pages; nil if there is no answer
+	List      *list
 	Rights    sheet // a table of what the principal may do with each resource
 	ACLs      sheet // a table of the ACLs that apply to the principal
 }
@@ -110,7 +110,7 @@ func (p *rightsPage) answer(a access, principal security.Principal, filter *acl.
 	}
 	p.Rights = newSheet("Type", "Resource", "From", "Allowed")
 	p.ACLs = newSheet(aclHeads...)
-	for _, pattern := range paginate(p.List, slices.Compact(patterns)) { // those of the current page
+	for _, pattern := range paginate(p.List, slices.Compact(patterns)) {
 		resource := patternText(pattern)
 		rights := snapshot.Rights(principal, pattern)
 		if pattern.IsWildcard() && patternsOfType[pattern.Type] > 1 {

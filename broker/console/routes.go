@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// section is an entry of the menu.
 type section struct{ Title, Path string }
 
 var (
@@ -27,17 +26,15 @@ var (
 	problemsSection      = section{"Problems", "/problems"}
 )
 
-// menu lists the sections in their order.
 var menu = []section{
 	clusterSection, topicsSection, relaysSection, groupsSection, queuesSection, mirrorsSection, clientsSection,
 	activitySection, problemsSection, securitySection, configurationSection,
 }
 
-// route is a page of the web console, or data for one. Routes only read. The actions that change the cluster are listed in
-// [dialogKinds].
+// route is a page, or data for one. Routes only read; [dialogKinds] has the actions.
 type route struct {
-	path      string        // a pattern of http.ServeMux without a method
-	section   section       // the entry of the menu to which the page belongs
+	path      string // a pattern of http.ServeMux without a method
+	section   section
 	limit     time.Duration // the timeout of the whole request; 0 means pageTimeout
 	handle    handler
 	readsACLs bool // the page holds all ACLs in memory, so only a few such requests may run at a time
@@ -87,12 +84,12 @@ func pageRoutes(ms *messages) []route {
 type request struct {
 	*http.Request
 	response http.ResponseWriter
-	layout   *layout       // writes the frame around a page
-	actions  *actions      // shows the forms that change the cluster
-	rights   ownRights     // caches what the user may do, for this request
-	local    localSettings // this broker's settings that a client cannot ask for
-	memory   *memoryBudget // limits the memory for reading the state of the whole cluster
-	visitor  visitor       // what the frame around the page shows about this request
+	layout   *layout
+	actions  *actions
+	rights   ownRights
+	local    localSettings
+	memory   *memoryBudget
+	visitor  visitor
 	session  *session
 	client   *kgo.Client // is connected as this user; valid until the handler returns
 	admin    *kadm.Client

@@ -9,7 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/topicrules"
 )
 
-// rulesPage is what rules_page.templ shows: the rules for topics.
 type rulesPage struct {
 	NamePattern string
 	Rules       []*topicrules.Rule // those of the current page

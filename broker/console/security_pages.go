@@ -14,18 +14,13 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file has the console's pages that list ACLs, users and quotas. The "visitor" is the person who uses the console. Links and
-// buttons have the type linkView. [offered] drops the links to actions that the visitor may not use.
-//
-// r.ownBroker() sends a request to the broker that serves this console, and r.admin to any broker.
-
 // securityPage is a list of ACLs, users or quotas.
 type securityPage struct {
 	Noun    string // what one row is, such as "ACL"
 	Missing string // why there is no list
 	Aside   string // a remark that is shown with the list
-	List    *list  // the search and the paging; nil until the rows of the current page are selected
-	Sheet   sheet  // the table
+	List    *list
+	Sheet   sheet
 }
 
 // show responds with the rows that match the search, and a link to the action that adds a row. If err is not nil, the page

@@ -14,8 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// The web console has a session for each login. A session has its own Kafka client, so that it sees only what its user may see.
-
 // anonymous is the id of the session that all visitors without a login share.
 const anonymous = ""
 
@@ -36,8 +34,8 @@ type session struct {
 	diagnosis   diagnoses
 
 	// Guarded by sessions.mu.
-	open     *kgo.Client // the open client, or nil
-	inUse    int         // number of requests that use that client
+	open     *kgo.Client
+	inUse    int // number of requests that use that client
 	lastUsed time.Time
 	ended    bool
 }
@@ -110,7 +108,7 @@ func (all *sessions) add(id, user, password string, client *kgo.Client) *session
 	if all.sweeps == nil && !all.closed {
 		all.sweeps = time.AfterFunc(sweepEvery, all.sweep)
 	}
-	idle := all.trim() // the clients above the limits
+	idle := all.trim()
 	all.mu.Unlock()
 	closeAll(idle)
 	return s
@@ -165,7 +163,7 @@ func (all *sessions) release(s *session) {
 	all.mu.Lock()
 	s.inUse--
 	s.lastUsed = time.Now()
-	idle := all.trim() // the clients above the limits
+	idle := all.trim()
 	all.mu.Unlock()
 	closeAll(idle)
 }

@@ -25,7 +25,6 @@ func (all *sessions) end(s *session) {
 	closeAll(idle)
 }
 
-// close ends all sessions, and refuses later ones.
 func (all *sessions) close() {
 	all.mu.Lock()
 	all.closed = true

@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/relays"
 )
 
-// Before the console changes a setting (a settingEdit), it shows a preview with the effects. When the user confirms, it finds the
-// effects again, and refuses the change if they have grown. A "queue" is a share group.
+// The preview of a settingEdit shows its effects. When the user confirms, the console finds the effects again, and refuses the
+// change if they have grown.
 
 // settingEffects is what the change of a setting brings with it.
 type settingEffects struct {

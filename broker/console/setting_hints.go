@@ -58,7 +58,6 @@ func meansNoLimit(name string, n int64) bool {
 	return n == math.MaxInt64 || (n == -1 && strings.Contains(name, "retention"))
 }
 
-// withHint returns a value with its meaning.
 func withHint(name, value string) string {
 	if meaning := hint(name, value); meaning != "" {
 		return value + " (" + meaning + ")"

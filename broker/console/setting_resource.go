@@ -9,8 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 )
 
-// This file finds the topic, queue (share group), group or broker whose settings a page shows, and reads these settings.
-
 // selectResource returns the resource that the URL names, and selects the matching section of the menu. The default is this broker.
 func (r *request) selectResource() admin.Resource {
 	q := r.URL.Query()

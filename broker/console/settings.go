@@ -17,11 +17,11 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// settings is the configuration of a resource as a page shows it. A resource is a topic, a group, a queue (share group) or a broker.
+// settings is the configuration of a topic, a group, a queue or a broker, as a page shows it.
 type settings struct {
 	Changed  []setting // those that are not the default
 	Defaults []setting
-	Mirrored mirroredTopic // empty unless the resource is a topic that a mirror copies from another cluster
+	Mirrored mirroredTopic // empty unless the resource is a mirror's copy
 }
 
 // setting is one property.

@@ -7,10 +7,10 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 )
 
-// The first tab of a Kafka Streams group lists its instances: the processes of the application, whose threads are the group's members.
-// A task is "moving" while its owners differ from those in the target assignment.
+// A task of a streams group is "moving" while its owners differ from those in the target assignment.
 
-// streamsOverview has the numbers and the instances of a streams group.
+// streamsOverview has the numbers and the instances of a streams group. An instance is a process of the application, whose
+// threads are the group's members.
 type streamsOverview struct {
 	admin.Group
 	Lag           lagSum
@@ -58,7 +58,6 @@ func (g streamsGroup) overview(plots *plots) streamsOverview {
 		m := i.Members[0]
 		return clip(m.ProcessID) + " " + clip(m.Endpoint) + " " + hostOf(*m)
 	}
-	// choose applies the URL's search text, order and page number. Its last argument is the default order.
 	var shown []*instanceSums
 	shown, p.List = choose("/group", g.query, sumByInstance(g.Instances(), tasks), searchText, instanceOrders, "instance")
 	p.List.SearchLabel = "Id or address contains"
@@ -72,7 +71,7 @@ func (g streamsGroup) overview(plots *plots) streamsOverview {
 func sumByInstance(instances []admin.Instance, tasks []*task) (sums []*instanceSums) {
 	byProcess := map[string]*instanceSums{}
 	for _, one := range instances {
-		sum := &instanceSums{Instance: one, lag: lagSum{Records: unknown}} // unknown until a known lag is added
+		sum := &instanceSums{Instance: one, lag: lagSum{Records: unknown}}
 		byProcess[one.ProcessID] = sum
 		sums = append(sums, sum)
 	}

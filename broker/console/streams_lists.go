@@ -7,10 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/group/topology"
 )
 
-// This file has the tabs with the members and the topics of a Kafka Streams group. The function choose applies the URL's search text,
-// order and page number to their rows. It also returns a *list, from which the page draws its search field and paging. Its last
-// argument is the default order.
-
 // streamsMembers lists the threads of all instances, or of one.
 type streamsMembers struct {
 	List   *list

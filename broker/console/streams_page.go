@@ -12,9 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// This file has what the tabs on the page of a Kafka Streams group share. An instance is one process of the application, and the
-// group's members are its threads. In the code, an "address" is a URL.
-
 // The tabs of a streams group, in the URL's parameter "view". Without the parameter, the overview lists the instances.
 const (
 	tasksTab      = "tasks"
@@ -23,7 +20,6 @@ const (
 	partitionsTab = "partitions"
 )
 
-// streamsPage is what streams_page.templ shows around each tab of a streams group.
 type streamsPage struct {
 	Problems []diagnose.Problem
 	Notes    []string
@@ -106,7 +102,7 @@ type instanceFilter struct {
 func (g streamsGroup) instanceFilter() instanceFilter {
 	return instanceFilter{
 		ProcessID: g.query.Get("instance"),
-		Without:   address("/group", g.query, "instance", "", "page", ""), // an empty value removes its parameter
+		Without:   address("/group", g.query, "instance", "", "page", ""),
 	}
 }
 

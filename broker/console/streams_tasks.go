@@ -8,9 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
-// This file builds the list of a streams group's tasks. A task reads the same partition of each of its input topics. A member owns
-// a task in one of two roles, active or standby. An "instance" is a process of the application, and its threads are the members.
-
 // task is a task of a streams group with the lag of its partitions.
 type task struct {
 	*admin.TaskOwners
@@ -22,7 +19,7 @@ func (g streamsGroup) allTasks() []*task {
 	owners := g.TaskOwners()
 	tasks := make([]*task, len(owners))
 	for i := range owners {
-		t := &task{&owners[i], lagSum{Records: unknown}} // the sum stays unknown until a known lag is added
+		t := &task{&owners[i], lagSum{Records: unknown}}
 		for _, topic := range t.Inputs {
 			t.lag.add(g.lagOf(topic, t.Partition))
 		}
@@ -76,7 +73,6 @@ func orNone(m *admin.GroupMember) []*admin.GroupMember {
 	return []*admin.GroupMember{m}
 }
 
-// streamsTasks is what streams_tasks.templ shows.
 type streamsTasks struct {
 	List    *list
 	Filter  instanceFilter
@@ -124,7 +120,6 @@ func (g streamsGroup) tasks() streamsTasks {
 	}}
 	tasks := lists.Filter(g.allTasks(), func(t *task) bool { return p.Filter.keeps(t, onlyMoving) })
 	searched := func(t *task) string { return taskName(t.Task) + " " + strings.Join(t.Inputs, " ") }
-	// choose applies the query's search text, order and page. The default order is "task".
 	tasks, p.List = choose("/group", g.query, tasks, searched, taskOrders, "task")
 	p.List.SearchLabel = "Task or topic contains"
 	for _, t := range tasks {

@@ -9,7 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
-// tiers is what tiers.templ shows: where the records of a tiered topic are.
+// tiers says where the records of a tiered topic are.
 type tiers struct {
 	diagnose.TieredTopic
 	Sum      diagnose.TierTotal
@@ -35,7 +35,7 @@ func (r *request) tiers(names ...string) map[string]*tiers {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), stepTimeout)
 	defer cancel()
-	ownBroker := r.client.SeedBrokers()[0] // the broker that serves this console
+	ownBroker := r.client.SeedBrokers()[0]
 	meta, err := admin.Metadata(ctx, ownBroker, names...)
 	if err != nil {
 		return nil
@@ -48,7 +48,7 @@ func (r *request) tiers(names ...string) map[string]*tiers {
 			TieredTopic: t,
 			Sum:         diagnose.SumTiers(t),
 			Problems:    diagnose.TieredTopics(one, time.Now()),
-			Notes:       uncheckedNotes(admin.TierGaps(one)), // what could not be checked
+			Notes:       uncheckedNotes(admin.TierGaps(one)),
 		}
 	}
 	return found

@@ -14,11 +14,10 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// topicPage is what topic_page.templ shows.
 type topicPage struct {
 	Name       string
 	Internal   bool
-	List       *list          // splits the table of partitions into pages
+	List       *list
 	Partitions []partitionRow // the rows of the current page
 	Count      int            // the number of all partitions
 	Records    int64          // the sum over all partitions, or [unknown], which is −1
@@ -32,8 +31,8 @@ type topicPage struct {
 	Tiers    *tiers // nil unless the topic is tiered
 	Plots    *plots
 	Rules    topicRules
-	Readers  readers  // the groups and queues that read the topic
-	Notes    []string // say what could not be read
+	Readers  readers // the groups and queues that read the topic
+	Notes    []string
 }
 
 type partitionRow struct {
@@ -73,7 +72,6 @@ type partitionFacts struct {
 	waits       admin.Waits
 }
 
-// showTopic serves the overview of a topic.
 func showTopic(r *request) error {
 	name := r.URL.Query().Get("name")
 	topic, err := r.topic(name)
@@ -88,7 +86,7 @@ func showTopic(r *request) error {
 		rows = append(rows, p.addPartition(t, facts))
 	}
 	p.List = &list{Path: "/topic", query: r.URL.Query()}
-	p.Partitions = paginate(p.List, rows) // only the page that the URL asks for
+	p.Partitions = paginate(p.List, rows)
 	return r.show(page{title: name, scripts: []string{"plot.js"}, content: p.html()})
 }
 

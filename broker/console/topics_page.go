@@ -8,11 +8,10 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 )
 
-// topicsPage is what topics_page.templ shows.
 type topicsPage struct {
-	List   *list // the search, the sort order and the page number
+	List   *list
 	Topics []topicRow
-	Notes  []string // sentences that tell the user which data is missing
+	Notes  []string
 }
 
 type topicRow struct {
@@ -26,7 +25,6 @@ func bySize[T any](size func(T) int64) order[T] {
 	return order[T]{compare: func(a, b T) int { return cmp.Compare(size(a), size(b)) }, down: true}
 }
 
-// topicOrders are the columns by which the list of topics can be sorted.
 var topicOrders = map[string]order[topicSummary]{
 	"name": {compare: func(a, b topicSummary) int {
 		if a.Internal != b.Internal {
@@ -53,7 +51,6 @@ func showTopics(r *request) error {
 	if err != nil {
 		return err
 	}
-	// choose applies the search, the order and the page number of the URL. The default order is by name.
 	rows, l := choose("/topics", r.URL.Query(), o.Topics, func(t topicSummary) string { return t.Name }, topicOrders, "name")
 	var names []string
 	for _, t := range rows {

@@ -10,8 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// This file connects franz-go and other clients to simulated brokers.
-
 // Addresses returns the addresses of all brokers, in the order of their ids.
 func (c *Cluster) Addresses() []string {
 	var addresses []string

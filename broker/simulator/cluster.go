@@ -44,7 +44,7 @@ type Cluster struct {
 	Login func(context.Context, net.Conn) (net.Conn, error)
 
 	seed     uint64
-	embedded bool // see Config.Embedded
+	embedded bool
 	logger   *slog.Logger
 	roles    *roles
 	groups   *Groups        // nil unless NewGroups was called

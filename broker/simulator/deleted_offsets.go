@@ -103,7 +103,6 @@ var offsetVersions = map[kmsg.Key]int16{
 	kmsg.DeleteGroups: deleteGroupsVersion,
 }
 
-// firstError returns the first error of a response.
 func firstError(resp kmsg.Response) error {
 	var codes []int16
 	switch resp := resp.(type) {

@@ -333,7 +333,6 @@ func (g *consumerGroup) fetchedAll(q question, resp *kmsg.OffsetFetchResponse) {
 	}
 }
 
-// fetchError returns the first error of a response.
 func fetchError(resp *kmsg.OffsetFetchResponse) error {
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return err
@@ -355,7 +354,6 @@ func (g *consumerGroup) acknowledgedCommits() (n int) {
 	return n
 }
 
-// noteMembers records the state of the members.
 func (g *consumerGroup) noteMembers() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

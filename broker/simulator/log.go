@@ -28,7 +28,6 @@ func (l *Log) String() string {
 // Contains reports whether the log has this text.
 func (l *Log) Contains(text string) bool { return strings.Contains(l.String(), text) }
 
-// tail returns the last lines of the log.
 func (l *Log) tail(lines int) string {
 	all := strings.SplitAfter(l.String(), "\n")
 	return strings.Join(all[max(0, len(all)-lines):], "")

@@ -102,7 +102,6 @@ func (m *groupMember) pause(average time.Duration) {
 	time.Sleep(time.Duration(m.rnd.ExpFloat64() * float64(average)))
 }
 
-// errNoResponse is wrapped if a request was sent and got no response.
 var errNoResponse = errors.New("no response")
 
 // ask sends a request to the coordinator. It finds the coordinator first if necessary.
@@ -172,7 +171,6 @@ func (m *groupMember) join() error {
 	return nil
 }
 
-// sync gets the assignment.
 func (m *groupMember) sync() error {
 	resp, err := m.askToSync()
 	if err != nil {
@@ -211,7 +209,6 @@ func (m *groupMember) askToSync() (*kmsg.SyncGroupResponse, error) {
 	return resp, m.explain(resp.ErrorCode)
 }
 
-// assign distributes the partitions to the members.
 func (m *groupMember) assign() (all []kmsg.SyncGroupRequestGroupAssignment) {
 	slices.Sort(m.others)
 	m.rnd.Shuffle(len(m.others), func(i, j int) { m.others[i], m.others[j] = m.others[j], m.others[i] })

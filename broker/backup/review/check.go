@@ -17,12 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// checker runs while a broker starts after ZooKeeper was restored from a backup. The backup may be older than the broker's logs, so
-// the checker compares the two. For each topic that differs, it writes a Report to ZooKeeper. A State is a copy of these reports and of
-// the list of restored topics.
-//
-// Some of those topics are not from the backup: "gracchus restore --from-logs" has rebuilt them from the log directories. If their
-// logs had no topic id, it has made one up.
+// checker compares a starting broker's logs with the restored state. For each topic that differs, it writes a Report to ZooKeeper.
 type checker struct {
 	Config
 	zk *zkmeta.Client
@@ -50,7 +45,7 @@ func (c checker) checkAllTopics(ctx context.Context, s *State) error {
 	if err := c.addZnodes(ctx, comparisons); err != nil {
 		return err
 	}
-	facts, err := c.readSettingsFacts(ctx, comparisons) // what ZooKeeper and the logs say about the topics' settings
+	facts, err := c.readSettingsFacts(ctx, comparisons)
 	if err != nil {
 		return err
 	}
@@ -80,7 +75,6 @@ func (c checker) allDirsWork() bool {
 	return !slices.ContainsFunc(c.Store.Dirs(), func(d storage.DirInfo) bool { return d.Err != nil })
 }
 
-// reportedTopics returns the topics on which this broker has written a report.
 func (c checker) reportedTopics(s *State) (topics []string) {
 	for name, reports := range s.Reports {
 		if _, reported := reports[c.BrokerID]; reported {
@@ -90,7 +84,6 @@ func (c checker) reportedTopics(s *State) (topics []string) {
 	return topics
 }
 
-// logsByTopic has a broker's logs, by topic and partition.
 type logsByTopic map[string]map[int32]*commitlog.Log
 
 func (c checker) localLogs() logsByTopic {
@@ -108,7 +101,7 @@ func (c checker) localLogs() logsByTopic {
 func (c checker) newComparisons(topics []string, logs logsByTopic, allDirsWork bool) map[string]*comparison {
 	comparisons := map[string]*comparison{}
 	for _, name := range topics {
-		if comparisons[name] != nil { // the topic is listed twice
+		if comparisons[name] != nil {
 			continue
 		}
 		comp := &comparison{
@@ -177,7 +170,6 @@ func (c checker) applyResults(ctx context.Context, comparisons map[string]*compa
 	err := update(ctx, c.zk.Session(), func(s *State) (ops []session.Op, _ error) {
 		emptyLogs = nil // the callback runs again if another client has changed the znodes meanwhile
 		for name, comp := range comparisons {
-			// The topic may have been deleted since the restore, or replaced by one with another id.
 			topic, wasRestored := s.Topics[name]
 			isRestoredTopic := wasRestored && comp.assignment != nil && topic.Describes(comp.assignment.ID)
 			comp.idMayBeOutdated = isRestoredTopic && !topic.Rebuilt // a rebuilt topic has its id from the logs, not from the backup

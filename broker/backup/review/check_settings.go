@@ -12,10 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// After a restore from a backup, settings may be outdated or lost. At its first start, a broker therefore notes in each restored
-// Topic what the operator must confirm before the brokers act on its settings. This file gathers the facts for that.
-
-// settingsFacts is what ZooKeeper and this broker's logs say about the settings of the topics and of their share groups (queues).
+// settingsFacts is what ZooKeeper and this broker's logs say about the settings of the topics and of their queues.
 type settingsFacts struct {
 	topicOverrides   map[string]dynconfig.Overrides
 	groupHasSettings map[string]bool
@@ -27,7 +24,7 @@ func (c checker) readSettingsFacts(ctx context.Context, comparisons map[string]*
 	if err != nil {
 		return nil, fmt.Errorf("read the topics' configurations: %w", err)
 	}
-	groups, err := c.zk.Configs.Groups(ctx, nil) // nil: without a watch
+	groups, err := c.zk.Configs.Groups(ctx, nil)
 	if err != nil {
 		return nil, fmt.Errorf("list the groups that have settings: %w", err)
 	}
@@ -42,12 +39,11 @@ func (c checker) readSettingsFacts(ctx context.Context, comparisons map[string]*
 	return &settingsFacts{topicOverrides: overrides, groupHasSettings: hasSettings, inLogs: inLogs}, nil
 }
 
-// markForConfirmation records in a restored topic what the operator must confirm. The backup may have outdated settings, so three
-// things need a confirmation: settings that would delete records, the topic's role as a relay topic (whose records the brokers pass
-// on to other topics), and the queues that read the topic.
+// markForConfirmation records in a restored topic what the operator must confirm: settings that would delete records, the topic's
+// role as a relay topic, and the queues that read the topic.
 func (c checker) markForConfirmation(topic *Topic, name string, id protocol.TopicID, facts *settingsFacts) {
 	overrides := facts.topicOverrides[name].Values
-	if !topic.Confirmed && topic.Deletes == "" { // Deletes is a text such as "retention.ms=3600000"
+	if !topic.Confirmed && topic.Deletes == "" {
 		topic.Deletes = deletingSettings(c.Settings.Topic(overrides), c.IsInternal(name))
 	}
 	hasRelaySettings := relayconfig.Enabled(overrides)

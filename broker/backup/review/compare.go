@@ -8,9 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file compares one broker's logs of a topic with the metadata that was restored to ZooKeeper from a backup. A log is "stray"
-// if that metadata does not account for it. A log is "missing" if the metadata names this broker as a replica, but the broker lacks it.
-
 // localLog is a log on this broker.
 type localLog struct {
 	id    protocol.TopicID // zero if the log does not know it

@@ -10,15 +10,10 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// A restored backup of ZooKeeper may be older than the logs on the brokers' disks. To lose no records, the restored topics wait for
-// the operator's decision. This file stores such decisions in ZooKeeper.
-//
-// A "stray" is a log on a broker's disk that the restored state does not account for. Each broker reports its strays.
-
 var errNoReview = errors.New("this cluster was not restored, so nothing waits for a decision")
 
-// Confirm records that the operator accepts the settings of restored topics and of their queues (share groups), and that their
-// partitions without a log begin empty. It does not discard any log. If one name is wrong, it changes nothing.
+// Confirm records that the operator accepts the settings of restored topics and of their queues, and that their partitions
+// without a log begin empty. It does not discard any log. If one name is wrong, it changes nothing.
 func Confirm(ctx context.Context, zk *session.Client, topics []string) error {
 	return update(ctx, zk, func(s *State) (ops []session.Op, err error) {
 		if !s.Exists() {
@@ -48,8 +43,8 @@ func (s *State) checkConfirmable(name string) error {
 	case !restored:
 		return fmt.Errorf("topic %q was not restored: gracchus restore --pending lists the topics that wait", name)
 	case t.Relay == RelayLost && !s.hasSettings.relays[name]:
-		// The logs show that the topic passed its records on to other topics, but the settings for that are still lost. As an
-		// ordinary topic, it would accept records and never pass them on.
+		// The logs show that the topic forwarded its records to other topics, but the settings for that are still lost. As an
+		// ordinary topic, it would accept records and never forward them.
 		return fmt.Errorf("topic %q is a relay topic without its settings: "+
 			"first repeat gracchus relay create for it, or delete the topic with its pending records", name)
 	}

@@ -4,9 +4,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A restored backup of ZooKeeper is older than the logs. Each broker reports its stray logs, which the backup does not account for,
-// and the logs that it should have but lacks. This file derives from the reports which topics and partitions need protection.
-
 // hasStrays reports whether a broker has a stray log of the topic that the operator has not given up.
 func (s *State) hasStrays(topic string) bool {
 	for _, r := range s.Reports[topic] {
@@ -17,8 +14,7 @@ func (s *State) hasStrays(topic string) bool {
 	return false
 }
 
-// isOnHold reports whether a topic is on hold. Its settings, such as retention, are then not allowed to delete records. It is on
-// hold while its settings await the operator's confirmation, or while it has stray logs.
+// isOnHold reports whether a topic's settings await the operator's confirmation, or the topic has stray logs.
 func (s *State) isOnHold(topic string) bool {
 	return s.Topics[topic].needsConfirmation() || s.hasStrays(topic)
 }
@@ -34,7 +30,7 @@ func (s *State) mustStayLeaderless(tp protocol.TopicPartition) bool {
 			continue
 		}
 		for partition, reason := range r.Strays {
-			// OtherID means that the log is from another topic with the same name. That blocks all partitions of the topic.
+			// A log of another topic with the same name blocks all partitions of the topic.
 			if partition == tp.Partition || reason == OtherID {
 				return true
 			}
@@ -50,14 +46,12 @@ func (s *State) waitsWithoutLog(tp protocol.TopicPartition) bool {
 		return false
 	}
 	reports := s.Reports[tp.Topic]
-	// First find out which replicas the partition has. Any broker that misses its log has listed them all in its report.
 	var replicas []int32
 	for _, r := range reports {
 		if replicas = r.Missing[tp.Partition]; len(replicas) > 0 {
 			break
 		}
 	}
-	// Then check that each of these replicas has reported its own log as missing.
 	for _, broker := range replicas {
 		if mayHaveLog := reports[broker].Missing[tp.Partition] == nil; mayHaveLog {
 			return false

@@ -19,12 +19,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// Monitor protects one broker's logs after ZooKeeper was restored from a backup, which is older than these logs. It keeps a current
-// copy of the review: the list in ZooKeeper of what the operator has yet to decide. The broker's other parts ask the Monitor before
-// they delete or hide records. A cluster that was never restored has no review.
-//
-// A topic is "on hold" while the operator has yet to confirm its settings, or to decide about logs that the backup does not account
-// for. Its settings, such as retention, then delete no records.
+// Monitor protects one broker's logs during a review, of which it keeps the current state. The broker's other parts ask the Monitor
+// before they delete or hide records.
 //
 // Call Open before the logs are opened, Check once they are open, and Start before the broker registers. The methods are safe for
 // concurrent use, and only those with a context wait for ZooKeeper.
@@ -123,7 +119,6 @@ func (m *Monitor) Refresh(ctx context.Context) error {
 	return nil
 }
 
-// refreshLimit is how long tryRefresh waits for ZooKeeper.
 const refreshLimit = 2 * time.Second
 
 // tryRefresh is Refresh for callers that can go on with the last state if ZooKeeper does not respond.

@@ -10,19 +10,16 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// After a restore from a backup, the operator's decisions about the topics are stored in ZooKeeper, in the review. One goroutine on
-// each broker follows the review, and applies the decisions.
-
 // Hooks are the calls with which a Monitor applies changes of the review.
 type Hooks struct {
 	// Reconfigure gives the logs of a topic their configuration again, because Monitor.IsOnHold or Monitor.LostRelay has changed.
 	Reconfigure func(topic string)
 	// Elect lets the controller try its elections again.
 	Elect func()
-	// Delete deletes stray logs, which are logs that the restored state does not account for.
+	// Delete deletes stray logs.
 	Delete func([]protocol.TopicPartition) error
-	// ResendRoles asks the controller to send LeaderAndIsr again, which gives each replica its role: leader or follower. A replica
-	// cannot take its role while this broker has a stray log of the same partition.
+	// ResendRoles asks the controller to send LeaderAndIsr again. A replica cannot take its role while this broker has a stray log
+	// of the same partition.
 	ResendRoles func()
 }
 
@@ -56,13 +53,12 @@ func (m *Monitor) wake() {
 	async.Signal(m.wakeup)
 }
 
-// retryDelay is the pause after an error.
 const retryDelay = 2 * time.Second
 
 // run applies each change of the review, until ctx ends.
 func (m *Monitor) run(ctx context.Context, hooks Hooks) {
 	var applied *State // the state that the logs are configured for; nil until the first one is applied
-	logged := ""       // the text of the error that was logged last
+	logged := ""
 	for {
 		err := m.Refresh(ctx)
 		// The state may be new even after an error, because other goroutines call Refresh too.

@@ -11,17 +11,14 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// A restored backup of ZooKeeper is older than the logs, and does not account for some of them ("stray" logs). The broker's other
-// parts ask the following methods what they must not do until the operator has decided.
-
 // IsOnHold reports whether retention, compaction, unclean elections and the relay must leave a topic alone. Its restored settings
 // may be outdated, so they must not delete records.
 func (m *Monitor) IsOnHold(topic string) bool {
 	return !m.checked.Load() || m.state.Load().isOnHold(topic)
 }
 
-// LostRelay reports whether the backup lacks the settings of a relay topic, which passes its records on to other topics. The operator
-// may set them again, although the topic has records.
+// LostRelay reports whether the backup lacks the settings of a relay topic. The operator may set them again, although the topic has
+// records.
 func (m *Monitor) LostRelay(topic string) bool { return m.state.Load().lostRelay(topic) }
 
 // MayReturn reports whether gracchus restore --from-logs can bring back a topic of this name. The share groups that read

@@ -10,9 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// A stray log is one that the state restored from a backup does not account for. Its broker lists it in a Report in ZooKeeper, and
-// keeps it until the operator brings it back or gives it up.
-
 // IsStray reports whether this broker's log of a partition must be neither served nor deleted.
 func (m *Monitor) IsStray(tp protocol.TopicPartition) bool {
 	m.mu.Lock()
@@ -29,7 +26,7 @@ func (m *Monitor) isReportedStray(tp protocol.TopicPartition) bool {
 // removed, and leaderEpoch is the partition's current epoch. If the restore lies between the two, the follower has records from before
 // the restore that its leader lacks. The follower's log is a stray log from then on.
 func (m *Monitor) CheckTruncation(tp protocol.TopicPartition, recordEpoch, leaderEpoch int32) error {
-	// A restore raises all leader epochs by at least EpochMargin (a million). Elections alone do not get near half of that.
+	// A restore raises all leader epochs by at least EpochMargin. Elections alone do not get near half of that.
 	restoreLiesBetween := int64(leaderEpoch)-int64(recordEpoch) >= EpochMargin/2
 	if !m.state.Load().Exists() || !restoreLiesBetween {
 		return nil

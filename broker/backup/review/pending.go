@@ -11,12 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// After a restore from a backup, topics wait for the operator if their logs differ from the backup, or if their settings may be
-// outdated. This file describes these decisions, for "gracchus restore --pending".
-//
-// s.Reports has the differences that the brokers have found, by topic and broker. A "stray" log is on a disk, but the backup does not
-// account for it. A "missing" log is one that a broker should have according to the backup, but lacks.
-
 // Pending returns what waits for the operator, sorted by topic.
 func (s *State) Pending() (all []diagnose.PendingTopic) {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(s.Topics)), maps.Keys(s.Reports))
@@ -27,7 +21,6 @@ func (s *State) Pending() (all []diagnose.PendingTopic) {
 	return all
 }
 
-// pendingOf returns the decisions that one topic waits for.
 func (s *State) pendingOf(topic string) []diagnose.PendingTopic {
 	aboutLogs := s.pendingStrayLogs(topic)
 	// For missing logs, the operator is asked to let the partitions begin empty. Do not ask that while there are stray logs, which may
@@ -71,14 +64,11 @@ func (s *State) pendingMissingLogs(topic string) []diagnose.PendingTopic {
 	return []diagnose.PendingTopic{{Topic: topic, Kind: diagnose.MissingLogs, Detail: detail}}
 }
 
-// pendingSettings returns the settings that the operator must confirm.
 func (s *State) pendingSettings(topic string) (all []diagnose.PendingTopic) {
 	t := s.Topics[topic]
 	add := func(kind diagnose.PendingKind, detail string) {
 		all = append(all, diagnose.PendingTopic{Topic: topic, Kind: kind, Detail: detail})
 	}
-	// The settings with which a relay topic passes its records on to other topics. t.Relay says whether they are lost or
-	// from the backup. It is empty for other topics, and after the confirmation.
 	switch {
 	case t.Relay == RelayLost && s.hasSettings.relays[topic]:
 		add(diagnose.RecreatedRelay, "it has its relay settings again")
@@ -87,14 +77,12 @@ func (s *State) pendingSettings(topic string) (all []diagnose.PendingTopic) {
 	case t.Relay != "":
 		add(diagnose.OldRelay, "its routes and other relay settings are from the backup")
 	}
-	// The settings of the queues (share groups) that read the topic. t.QueuesWait is true until they are confirmed.
 	if lost := s.queuesWithoutSettings(topic); len(lost) > 0 {
 		add(diagnose.LostQueue, "queues without settings: "+text.List(lost, maxListed))
 	}
 	if detail := s.describeQueuesWithSettings(t); t.QueuesWait && detail != "" {
 		add(diagnose.OldQueues, detail)
 	}
-	// The settings that would delete records. t.Deletes lists them, as in "retention.ms=3600000".
 	if t.Deletes != "" && !t.Confirmed {
 		add(diagnose.OldSettings, t.Deletes)
 	}
@@ -158,7 +146,6 @@ func describeStrays(broker int32, strays map[int32]Reason) string {
 	return strings.Join(texts, "; ")
 }
 
-// maxListed is how many queues or partitions a sentence names.
 const maxListed = 10
 
 // partitionList returns "partition 3" or "partitions 0,1,2". It sorts the numbers.

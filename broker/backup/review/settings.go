@@ -11,10 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// Relay topics pass their records on to other topics, and queues are share groups. After a restore from a backup, their settings
-// may be outdated or lost, so they do no work until the operator confirms their topic. The review is the list of such topics
-// in ZooKeeper. A relay topic is "lost" if the backup lacks its relay settings, and only its log shows that it is a relay topic.
-
 // settingsPresence says which relay topics and queues have settings now. The review does not show that, because the operator
 // changes settings with ordinary requests, which do not update the review.
 type settingsPresence struct {
@@ -66,6 +62,6 @@ func (s *State) queuesWithoutSettings(topic string) []string {
 	if !t.QueuesWait {
 		return nil
 	}
-	hasSettingsNow := func(name string) bool { return s.hasSettings.queues[name] } // s.hasSettings is a settingsPresence
+	hasSettingsNow := func(name string) bool { return s.hasSettings.queues[name] }
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.Queues)), hasSettingsNow)
 }

@@ -12,10 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// A backup of ZooKeeper is older than the logs on the brokers' disks. After a restore, each broker therefore compares its logs
-// with the restored state, and reports the differences, which the operator must resolve. This process is the "review". A
-// "stray log" is a log that the restored state does not account for. This file defines the znodes of the review.
-
 // The znodes of a review. Kafka and earlier releases ignore them.
 const (
 	// Path has the time of the restore. Every change that matters to brokers is followed by a write of this
@@ -94,8 +90,8 @@ type State struct {
 	Checked map[int32]bool              // the brokers that have compared all of their logs
 
 	stats map[string]session.Stat // of each znode that was read, by path
-	// After a restore, some topics and share groups wait for the operator to give them settings. hasSettings says which of them
-	// have settings by now. Settings are stored outside the review's znodes, and can change without a write of Path.
+	// After a restore, some topics and queues wait for the operator to give them settings. hasSettings says which of them have
+	// settings by now. Settings are stored outside the review's znodes, and can change without a write of Path.
 	hasSettings settingsPresence
 	// problems returns what still waits for the operator (see Pending), as problems for "gracchus doctor". It is computed once,
 	// because health checks ask for it often.

@@ -11,12 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// This file reads and writes the review: the znodes below Path that list what the operator must decide after a restore.
-// A change that the brokers must notice ends with a write of Path itself, so they need not watch the znodes below it.
-//
-// The operator may also have to give topics and share groups their lost settings again. So a read also finds out which of them have
-// settings by now (hasSettings). Settings are in other znodes, and change without a write of Path.
-
 // currentSession lets a request to ZooKeeper run in whichever session is current.
 const currentSession session.ID = 0
 
@@ -36,7 +30,7 @@ func readChanged(ctx context.Context, zk *session.Client, known *State, w *sessi
 	if err != nil {
 		return nil, err
 	}
-	sameZnodes := stored == known // readZnodes returns known itself if nobody has written Path since
+	sameZnodes := stored == known
 	if sameZnodes && hasSettings.equal(known.hasSettings) {
 		return known, nil
 	}
@@ -51,7 +45,7 @@ func readZnodes(ctx context.Context, zk *session.Client, known *State, w *sessio
 	root, err := zk.Do1(ctx, currentSession, session.Get(Path, w))
 	s := &State{}
 	switch {
-	case errors.Is(err, session.ErrNoNode): // there is no review
+	case errors.Is(err, session.ErrNoNode):
 		return s, nil
 	case err != nil:
 		return nil, fmt.Errorf("read the znode %s: %w", Path, err)
@@ -135,7 +129,7 @@ func (s *State) putReport(topic string, broker int32, r Report) []session.Op {
 	switch {
 	case r.IsEmpty() && exists:
 		return []session.Op{session.Delete(path, s.stats[path].Version)}
-	case r.IsEmpty(): // there is nothing to remove
+	case r.IsEmpty():
 		return nil
 	case slices.Equal(Encode(old), Encode(r)): // it is stored already
 		return nil

@@ -7,10 +7,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A "restore" brings ZooKeeper's data back from a backup, and a "rebuild" derives it from the brokers' log directories. Either way
-// the settings may be outdated or lost, and acting on them could destroy records. So the brokers wait for the operator to confirm
-// a topic in three cases: its settings would delete records, it is a relay topic (its brokers copy its records to other
-// topics), or share groups ("queues") read it.
+// After a restore or a rebuild, the settings may be outdated or lost, and acting on them could destroy records. So the brokers
+// wait for the operator to confirm a topic in three cases: its settings would delete records, it is a relay topic, or queues read
+// it.
 
 // Topic is what the brokers remember about a restored or rebuilt topic. It is stored in a znode.
 type Topic struct {

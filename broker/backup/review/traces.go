@@ -10,9 +10,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// traces are the signs of relay topics and queues in a broker's logs. A relay topic passes its records on to other topics, and a
-// queue is a share group. The settings of both are only in ZooKeeper, so they may be missing after a restore from an old backup.
-// But both write their state to logs, and these traces show which settings should exist.
+// traces are the signs of relay topics and queues in a broker's logs. The settings of both are only in ZooKeeper, so they may be
+// missing after a restore from an old backup. But both write their state to logs, and these traces show which settings should
+// exist.
 //
 // Each broker searches only its own logs, as it starts. That is early enough: a queue's trace is on the broker of its share
 // coordinator, and the queue delivers nothing until that broker has started.
@@ -95,7 +95,7 @@ func (t traces) addStates(ctx context.Context, log *commitlog.Log) error {
 		key, err := state.KeyOfRecord(r.Key)
 		switch {
 		case err != nil: // an unreadable key is skipped here, and the share coordinator reports it
-		case r.Value == nil: // a tombstone
+		case r.Value == nil:
 			delete(keys, key)
 		default:
 			keys[key] = true

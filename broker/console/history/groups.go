@@ -1,9 +1,5 @@
 package history
 
-// A History takes samples at regular times. They are numbered from 0, and History.sampleCount is the number of the next one. A series
-// stores them as points, which are values rounded to 16 bits. It has a ring buffer of pointsPerSpan points for each quantity and each
-// Span of time. In the span Minutes, a point is one sample. In longer spans, a point covers several samples.
-
 // group is the history of one group's lag. Most groups of a large cluster are idle, so taking a sample writes nothing while
 // the lag stays the same. The skipped samples are added to the series when the lag changes, or when somebody reads it.
 //
@@ -40,7 +36,7 @@ func (g *group) fillUpTo(end int) *series {
 	if s == nil {
 		s = newSeries(unknownPoint, highest)
 	}
-	s.addRange(g.since, end, g.lag) // adds g.lag as each sample from g.since to end-1
+	s.addRange(g.since, end, g.lag)
 	return s
 }
 

@@ -3,8 +3,13 @@
 // Every ten seconds, it takes a sample of counters that exist anyway. For the broker, and for each topic and group, a series of a
 // fixed size keeps the points of three plots: the last 20 minutes, 2 hours and 24 hours.
 //
-// Topics without traffic have no series. 10,000 busy topics take about 15 MB. A group
-// gets its series when its lag first changes, and a sample costs it nothing while the lag stays the same.
+// Topics without traffic have no series. 10,000 busy topics take about 15 MB. A group gets its series when its lag first changes,
+// and a sample costs it nothing while the lag stays the same. ¶ The package uses these words: • Samples are numbered from 0.
+// History.sampleCount is the number of the next one. • A quantity is one measured value, such as the bytes per second that
+// arrive. A series has one or more. • A [Span] is the period of a plot. For each quantity and span, a series has a ring buffer of
+// 120 points (pointsPerSpan). • A point is a value in 16 bits. A step is the time that it covers: 1, 6 or 72 samples
+// (samplesPerStep). • A slot is the running number of a point in its span. For example, the samples 12 to 17 form slot 2 of
+// Hours. A ring buffer keeps a slot at the index slot%pointsPerSpan.
 package history
 
 import (
@@ -20,7 +25,7 @@ import (
 const Interval = 10 * time.Second
 
 // pointsPerSpan is the number of points in the plot of a span. In the longer spans, a point is the mean or the maximum of several
-// samples. The points take 2 bytes each, and are kept in a ring buffer.
+// samples.
 const pointsPerSpan = 120
 
 // Span is a period of time before now.
@@ -34,7 +39,7 @@ const (
 	spanCount
 )
 
-// samplesPerStep has, for each span, the number of samples in one step. A series has one point for each step.
+// samplesPerStep has, for each span, the number of samples in one step.
 var samplesPerStep = [spanCount]int{1, 6, 72}
 
 // Length returns the length of a span.
@@ -64,10 +69,10 @@ const (
 	BytesIn = iota
 	BytesOut
 	Records
-	ProduceP50       // the median time of a produce request, in seconds
-	ProduceP99       // the 99% quantile of that time
-	FetchP99         // the 99% quantile of the time that the work for a fetch request takes, in seconds
-	brokerQuantities // the number of quantities
+	ProduceP50 // the median time of a produce request, in seconds
+	ProduceP99 // the 99% quantile of that time
+	FetchP99   // the 99% quantile of the time that the work for a fetch request takes, in seconds
+	brokerQuantities
 )
 
 // These say for each quantity how a point combines several samples.

@@ -8,9 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/report"
 )
 
-// Each broker keeps a history of several "quantities", such as bytes in and bytes out, for the console's charts. This file turns
-// the samples of one broker into a report, and merges the reports of all brokers. Values[q][i] is quantity q at the i-th time.
-// An unknown value is NaN in Samples, and negative in a report, because JSON has no NaN.
+// This file turns the samples of one broker into a report, and merges the reports of all brokers. Values[q][i] is quantity q at
+// the i-th time. An unknown value is NaN in Samples, and negative in a report, because JSON has no NaN.
 
 // Series converts the samples to a report.
 func (s Samples) Series(now time.Time) *report.Series {

@@ -6,15 +6,15 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
-// The quantities that the history records for a queue (a share group). Each constant is an index into the values of a sample.
+// The quantities that the history records for a queue. Each constant is an index into the values of a sample.
 const (
-	Ready           = iota // records that a worker can get
-	Unacknowledged         // records that workers hold
-	Waiting                // records that are held back, for example until their next delivery
-	Accepted               // records per second
-	Redelivered            // records per second
-	Dead                   // dead letters and discarded records per second
-	queueQuantities        // the number of quantities
+	Ready          = iota // records that a worker can get
+	Unacknowledged        // records that workers hold
+	Waiting               // records that are held back, for example until their next delivery
+	Accepted              // records per second
+	Redelivered           // records per second
+	Dead                  // dead letters and discarded records per second
+	queueQuantities
 )
 
 // queue is the history of one share group.

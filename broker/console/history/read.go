@@ -7,10 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/report"
 )
 
-// This file reads the history for plots. A series has the history of some quantities, such as the bytes per second that
-// arrive. For each quantity and each Span (the last 20 minutes, 2 hours or day), it has a ring buffer with a fixed number
-// of points. A point combines one or more samples. h.sampleCount is the number of samples so far.
-
 // Samples are the points of a span, the oldest first.
 type Samples struct {
 	Times  []time.Time
@@ -38,7 +34,6 @@ func (h *History) Topic(name string, span Span) Samples {
 
 // read returns the points of a series. s is nil for a topic without traffic, and all values are 0 then.
 func (h *History) read(s *series, quantities int, span Span) Samples {
-	// A slot is the running number of a point. A ring keeps the latest slots, each at the index slot%pointsPerSpan.
 	samplesPerPoint := samplesPerStep[span]
 	next := (h.sampleCount + samplesPerPoint - 1) / samplesPerPoint // rounds up, so that an unfinished point is included
 	first := max(next-pointsPerSpan, 0)

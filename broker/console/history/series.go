@@ -4,13 +4,6 @@ import (
 	"slices"
 )
 
-// A sample is taken every 10 seconds, and samples are numbered from 0. A plot of the console shows one of three spans of time:
-// Minutes, Hours or Day. Each has 120 points (pointsPerSpan).
-//
-// A "step" is the time that one point covers: 1, 6 or 72 samples (samplesPerStep). The points of a span are numbered from 0 too,
-// and a point's number is its "slot". For example, the samples 12 to 17 form slot 2 of Hours. A ring buffer keeps a slot at the
-// index slot%pointsPerSpan.
-
 // series keeps the history of one or more quantities. Each quantity has a ring buffer of points for each span.
 type series struct {
 	aggregators []aggregator // one for each quantity

@@ -1,6 +1,6 @@
 package history
 
-// topic is the traffic of one topic. Its series has the points for the plots of the last day.
+// topic is the traffic of one topic.
 type topic struct {
 	in, out      int64 // the counters at the last sample
 	seenInSample int   // the number of the last sample that had the topic
@@ -45,7 +45,7 @@ func (t *topic) updateCounters(in, out int64, elapsedSeconds float64) (inRate, o
 func (t *topic) addSample(number int, inRate, outRate float64) {
 	t.seenInSample = number
 	if t.series == nil && inRate+outRate > 0 {
-		t.series = newSeries(0, topicAggregators...) // all earlier points are 0
+		t.series = newSeries(0, topicAggregators...)
 	}
 	if t.series != nil {
 		t.series.add(number, inRate, outRate)

@@ -5,9 +5,6 @@ import (
 	"time"
 )
 
-// A search has one reader for each partition. Its method fill fetches the next part of the log, and queues the matching messages in
-// the field ready. This file has two ways to move messages from these queues to a Page, until the page is full or the time is over.
-
 // merge takes the messages of all partitions in the order of their time.
 func (p *Page) merge(ctx context.Context, readers []*reader, limit int, until time.Time) error {
 	for len(p.Messages) < limit {

@@ -14,11 +14,9 @@ import (
 // If the query has no filter, and more than maxBacklog offsets are unread, Follow skips the older ones. It returns their number
 // in skipped, together with the unread offsets that retention has deleted.
 func (t *Topic) Follow(ctx context.Context, q Query, maxBacklog int64) (page *Page, skipped int64, err error) {
-	q.Back = false                                // read forwards
+	q.Back = false
 	q.Start = Start{Positions: q.Start.Positions} // drop any other kind of start
 	f := q.filter()
-	// t.readers returns a reader for each partition, already placed at q.Start.Positions. A reader's fields low and high are the start
-	// and the end of the log, and readPosition is the next offset to read. It keeps the messages that it has found in its list "ready".
 	readers, err := t.readers(ctx, &q, f)
 	if err != nil {
 		return nil, 0, err
@@ -38,14 +36,14 @@ func (t *Topic) Follow(ctx context.Context, q Query, maxBacklog int64) (page *Pa
 		skipped += skipOlder(withBacklog, maxBacklog)
 	}
 	if len(withBacklog) > 0 {
-		err = readFairly(ctx, withBacklog, q.Limit, time.Now().Add(q.Time)) // q.Time is how long the search may take
+		err = readFairly(ctx, withBacklog, q.Limit, time.Now().Add(q.Time))
 	} else if len(readers) > 0 {
 		_, err = readers[0].fetch(ctx, readers[0].readPosition) // there is nothing new, but only a fetch shows whether the user may read
 	}
 	if err != nil {
 		return nil, 0, err
 	}
-	page = &Page{Undecoded: f.undecoded} // the error of a message that the filter could not decode, or nil
+	page = &Page{Undecoded: f.undecoded}
 	for _, r := range readers {
 		page.Next = append(page.Next, r.readPosition)
 		page.Left += max(r.high-r.readPosition, 0)

@@ -62,7 +62,6 @@ var previewSelection = Selection{
 	HeaderBytes: 200,
 }
 
-// content copies a range of bytes.
 func (r Range) content(b []byte) Content {
 	if b == nil {
 		return Content{Size: -1}

@@ -17,7 +17,6 @@ type window struct {
 	matches    []Message // the newest of the messages that match, in the order of the log
 }
 
-// windowFrom returns a window of which nothing is read yet.
 func windowFrom(start int64) window { return window{start: start, next: start} }
 
 // addMatch adds a message. Only the newest matches are needed, so it drops older ones. It does that in bulk, to save copying.
@@ -101,7 +100,7 @@ func (r *reader) planNextWindow(last *window) {
 	lastOffsets := float64(max(r.readPosition-last.start, 1))
 	lastBytes := float64(max(last.bytesRead, 1))
 	// Assume that the next window has as many bytes and messages per offset as the last one.
-	nextOffsets := float64(r.maxBytes()) * lastOffsets / lastBytes // as many as fit into one request
+	nextOffsets := float64(r.maxBytes()) * lastOffsets / lastBytes
 	if r.filter.none() && last.matchCount > 0 {
 		// Without a filter, the window needs only as many offsets as yield r.maxReady messages.
 		nextOffsets = min(nextOffsets, float64(r.maxReady)*lastOffsets/float64(last.matchCount))

@@ -64,7 +64,7 @@ func (t *Topic) Search(ctx context.Context, q Query) (*Page, error) {
 		page.Start = append(page.Start, r.readPosition)
 	}
 	until := time.Now().Add(q.Time)
-	if f.none() { // the query selects all messages
+	if f.none() {
 		t.prefetch(ctx, readers)
 		err = page.merge(ctx, readers, q.Limit, until)
 	} else {
