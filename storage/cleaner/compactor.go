@@ -14,8 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// compactor is the state that all compaction threads share. A "thread" is a goroutine, as counted by log.cleaner.threads. Each
-// thread scans all logs, takes the one with the greatest dirty ratio, and compacts it.
+// compactor is the state that all compaction threads share. Each thread scans all logs, takes the one with the greatest dirty
+// ratio, and compacts it.
 //
 // Concurrency: chooseMu is held by the thread that looks for a log, so that two threads never
 // take the same one. mu guards the fields below it. It is not held while a log is read, because

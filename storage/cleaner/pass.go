@@ -26,18 +26,18 @@ var errPolicyChanged = errors.New("the topic is no longer compacted")
 // minChunk is the smallest number of bytes that is read at once.
 const minChunk = 4096
 
-// pass is one compaction of one log. The log's "dirty part", [firstDirty, limit), has never been compacted.
+// pass is one compaction of one log.
 //
-// First the pass reads the dirty part and finds the newest offset of each key, until the memory for keys is full. Then it copies
-// all segments from the beginning of the log to the offset that it has reached. It leaves out each record whose key has a newer
-// record. The copies replace the segments.
+// First the pass reads the dirty part, [firstDirty, limit), and finds the newest offset of each key, until the memory for keys
+// is full. Then it copies all segments from the beginning of the log to the offset that it has reached. It leaves out each
+// record whose key has a newer record. The new segments replace the old ones.
 type pass struct {
-	candidate // has the log, firstDirty and limit
-	cfg       *config.Topic
-	limits    config.Cleaner
-	throttle  *throttle
-	work      yield.Work
-	now       time.Time
+	candidate
+	cfg      *config.Topic
+	limits   config.Cleaner
+	throttle *throttle
+	work     yield.Work
+	now      time.Time
 
 	// keys has the newest offset of each key. It covers the dirty part up to the offset keys.last, which keys.extendTo raises.
 	keys        *keyMap
@@ -79,7 +79,7 @@ func newPass(c candidate, limits config.Cleaner, t *throttle, now time.Time) *pa
 // Any other error means that the log's content cannot be compacted.
 func (p *pass) run(ctx context.Context, beforeReplace func(*commitlog.Log) error) (Stats, error) {
 	startedAt := time.Now()
-	compaction, err := p.log.Compactor.Begin() // syncs the whole log
+	compaction, err := p.log.Compactor.Begin()
 	if err != nil {
 		return p.stats, err
 	}
@@ -93,7 +93,7 @@ func (p *pass) run(ctx context.Context, beforeReplace func(*commitlog.Log) error
 	}
 	end := p.keys.last + 1
 	sealed := p.log.Sealed()
-	groups, err := group(sealed, end, p.cfg) // each group of segments becomes one new segment
+	groups, err := group(sealed, end, p.cfg)
 	if err != nil {
 		return p.stats, err
 	}
@@ -172,9 +172,9 @@ func (p *pass) account(ctx context.Context, bytes int) error {
 	return ctx.Err()
 }
 
-// legacyHorizon is for tombstones of the old message formats, which have no field for a delete horizon. Such a tombstone
-// can be removed if its segment was last written before the returned time. That time is the modification time of the newest
-// clean (already compacted) segment, minus delete.retention.ms. Without a clean segment it is zero, so all tombstones stay.
+// legacyHorizon is for tombstones of the old message formats, which have no field for a delete horizon. Such a tombstone can be
+// removed if its segment was last written before the returned time. That time is the modification time of the newest clean
+// segment, minus delete.retention.ms. Without a clean segment it is zero, so all tombstones stay.
 func (p *pass) legacyHorizon(sealed []commitlog.Sealed) (time.Time, error) {
 	cleanSegments := slices.IndexFunc(sealed, func(s commitlog.Sealed) bool { return s.BaseOffset >= p.firstDirty })
 	if cleanSegments < 0 {

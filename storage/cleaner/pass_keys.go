@@ -8,8 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// The first half of a compaction reads the dirty part of the log, from p.firstDirty to p.limit. It fills p.keys, the map from each key
-// to its newest offset. The map may become full on the way, so keys.extendTo records the last offset that it covers.
+// The first half of a compaction reads the dirty part of the log, and fills p.keys.
 
 // buildKeyMap adds the dirty part of the log to the map. It ends at p.limit, or before the
 // first record that does not fit.
@@ -57,7 +56,7 @@ func (p *pass) addSegmentKeys(ctx context.Context, s commitlog.Sealed, txns *tra
 
 // addKeys adds the keys of a batch to the map. full is true if a key did not fit.
 func (p *pass) addKeys(b record.Batch, txns *transactions) (full bool, err error) {
-	if b.Magic() >= 2 { // older formats have no transactions
+	if b.Magic() >= 2 {
 		if b.IsControl() {
 			_, err := txns.addMarker(b)
 			return false, err

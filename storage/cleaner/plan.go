@@ -9,10 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// This file plans the compaction of a log. The part of the log that was compacted before is "clean", and the rest is "dirty". The
-// log's "cleaned offset" is the border between them. Only sealed segments, that is all but the active one, are compacted.
+// This file plans the compaction of a log. Only sealed segments are compacted.
 
-// candidate is a log that may be compacted.
 type candidate struct {
 	log *commitlog.Log
 	// firstDirty is the first offset that was never compacted. limit is the base offset of the
@@ -23,10 +21,8 @@ type candidate struct {
 	overdue bool
 }
 
-// ratio returns the dirty ratio of the log.
 func (c candidate) ratio() float64 { return float64(c.dirty) / float64(max(c.clean+c.dirty, 1)) }
 
-// shouldCompact reports whether the log should be compacted now.
 func (c candidate) shouldCompact(cfg *config.Topic) bool {
 	return c.dirty > 0 && (c.overdue || c.ratio() > cfg.MinCleanableDirtyRatio)
 }

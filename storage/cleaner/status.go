@@ -12,7 +12,7 @@ type Status struct {
 	// LastRun is when the cleaner last looked for a log to compact, or zero if it never has. If log.cleaner.enable is true, the time
 	// since then is at most log.cleaner.backoff.ms plus the duration of one compaction.
 	LastRun time.Time
-	// DirtiestRatio is the greatest dirty ratio of a log at that time. The dirty ratio is the share that is not compacted yet.
+	// DirtiestRatio is the greatest dirty ratio of a log at that time.
 	DirtiestRatio float64
 	// Uncleanable are the logs that are no longer compacted because of their content.
 	Uncleanable []Uncleanable

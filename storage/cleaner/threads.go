@@ -9,7 +9,7 @@ import (
 )
 
 // runFirstThread compacts logs until ctx ends. Before each log it starts further threads, up to the present value of
-// log.cleaner.threads. A thread is a goroutine here.
+// log.cleaner.threads.
 func (c *Cleaner) runFirstThread(ctx context.Context) {
 	for ctx.Err() == nil {
 		c.startExtraThreads(ctx)
@@ -47,7 +47,6 @@ func (c *Cleaner) retireIfSurplus() (retired bool) {
 	return true
 }
 
-// wantedExtraThreads returns how many threads should run besides the first one.
 func (c *Cleaner) wantedExtraThreads() int { return c.cfg.Compaction().Threads - 1 }
 
 // compactOrPause compacts one log. It pauses if no log is dirty enough, or if the compaction has failed.
@@ -85,13 +84,12 @@ func (c *Cleaner) CompactNext(ctx context.Context) bool {
 
 // compact compacts a log that choose has marked as busy, and clears that mark. It reports whether it has succeeded.
 func (c *Cleaner) compact(ctx context.Context, next candidate, limits config.Cleaner) bool {
-	// A pass is one compaction. It calls cfg.BeforeReplace, which writes a checkpoint, before it replaces any segment.
 	stats, err := newPass(next, limits, &c.compactor.throttle, time.Now()).run(ctx, c.cfg.BeforeReplace)
 	if stats.KeysFull {
-		c.compactor.fullKeys.CountRefusal() // for the metrics: the key map had no room for more keys
+		c.compactor.fullKeys.CountRefusal()
 	}
 	if err == nil && c.cfg.OnCleaned != nil {
-		err = c.cfg.OnCleaned(next.log) // writes the checkpoint of the cleaned offset
+		err = c.cfg.OnCleaned(next.log)
 	}
 	if err != nil && ctx.Err() == nil {
 		c.fail(next.log, err, time.Now(), limits) // before another thread can take the log

@@ -92,7 +92,6 @@ func (t *transactions) addMarker(b record.Batch) (isRemovable bool, err error) {
 		delete(t.hasUnabortedData, id)
 		return isRemovable, nil
 	}
-	// The marker is an abort.
 	txn := t.aborted[id]
 	delete(t.aborted, id)
 	if txn == nil || !txn.hasData { // the index no longer has the transaction, or none of its batches is left

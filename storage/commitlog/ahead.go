@@ -32,7 +32,7 @@ func (s *segment) allocateAhead(file vfs.File, n, segmentBytes int64) {
 // freeAhead frees the blocks after the end of the segment's file.
 func (s *segment) freeAhead() error {
 	s.allocated = 0
-	return s.file.with(func(file vfs.File) error { // with opens the file if necessary
+	return s.file.with(func(file vfs.File) error {
 		if a, ok := file.(vfs.AheadAllocator); ok {
 			a.FreeAhead()
 		}

@@ -9,9 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
 
-// Each kind of append exists twice: as a method of Writer, which is a Log with a Priority, and as a method
-// of Log, which uses the priority Ordinary. The priority decides whether the append is allowed to use the space that is
-// kept in reserve for when the disk is full.
+// Each kind of append exists twice: as a method of Writer, which is a Log with a Priority, and as a method of Log, which uses
+// the priority Ordinary.
 
 // AppendInfo is the result of an append.
 type AppendInfo struct {
@@ -46,9 +45,8 @@ func (w Writer) AppendAsLeader(b record.Batch, leaderEpoch int32, o producerstat
 	return w.log.appendAsLeader(b, leaderEpoch, o, w.priority)
 }
 
-// AppendVersion2Marker is AppendAsLeader for the commit or abort marker of a version 2 transaction
-// (KIP-1228). It refuses a late copy of a marker, which would end the producer's next transaction.
-// See producerstate.State.GuardVersion2Marker.
+// AppendVersion2Marker is AppendAsLeader for the commit or abort marker of a version 2 transaction (KIP-1228). It refuses a
+// late duplicate of a marker, which would end the producer's next transaction. See producerstate.State.GuardVersion2Marker.
 func (l *Log) AppendVersion2Marker(b record.Batch, leaderEpoch int32) (AppendInfo, error) {
 	return l.WithPriority(Ordinary).AppendVersion2Marker(b, leaderEpoch)
 }

@@ -8,10 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// A Copy (copy.go) copies one log, the source (c.source), to another log on the same broker. This file appends to that target.
-//
-// Errors are of two kinds. status.storageError fails only this append. status.fail stops the target log for good, because the
-// state of its files is unknown. status.failUnlessFull is storageError on a full disk, and fail otherwise.
+// This file appends to the target of a Copy (copy.go).
 
 // appendCopy appends a range of one of the source's segments. It copies the bytes from file to file, and then reads the batch
 // headers to update the target's state. It returns how many bytes it has appended. That is 0 if the source was truncated meanwhile.
@@ -22,11 +19,11 @@ func (a *appender) appendCopy(r *Range, c *Copy) (copied int, err error) {
 	if err := a.status.checkOpen(); err != nil {
 		return 0, err
 	}
-	if err := a.checkSpace(Ordinary, r.Len); err != nil { // Ordinary: a copy gets no priority on a full disk
+	if err := a.checkSpace(Ordinary, r.Len); err != nil {
 		return 0, err
 	}
-	a.flusher.emptyAndUntouched = false        // the log is no longer as it was loaded
-	if err := a.metadata.write(); err != nil { // the files with the topic id and the leader epochs, if they are outdated
+	a.flusher.emptyAndUntouched = false // the log is no longer as it was loaded
+	if err := a.metadata.write(); err != nil {
 		return 0, a.status.failUnlessFull("writing the metadata", err)
 	}
 	if err := a.rollForCopy(r, sourceSegmentEnd); err != nil {
@@ -138,7 +135,7 @@ func (a *appender) noteCopied(s *segment, file vfs.File, from, to int64) (end in
 		end = h.position + h.size
 	}
 	if hasHole {
-		if err := a.dir.noteHoles(last + 1); err != nil && !vfs.IsNoSpace(err) { // a recovery would only copy a batch again
+		if err := a.dir.noteHoles(last + 1); err != nil && !vfs.IsNoSpace(err) { // a recovery would only fetch a batch again
 			return end, a.status.fail("copying", err)
 		}
 	}
@@ -151,7 +148,7 @@ func (a *appender) noteCopied(s *segment, file vfs.File, from, to int64) (end in
 // noteCopiedBatch adds one batch to the cache of the newest batches (tail), and to the producers' state.
 func (a *appender) noteCopiedBatch(s *segment, file vfs.File, h header, sc *scanner) error {
 	a.reader.tail.add(s, h)
-	if h.magic < 2 { // the old message formats have no producers
+	if h.magic < 2 {
 		return nil
 	}
 	b := record.Batch(sc.rawHeader())       // only the batch's header, which is enough for an ordinary batch

@@ -43,7 +43,7 @@ func (w Writer) AppendAsFollower(batches []byte, leaderEpoch int32) (AppendInfo,
 		return AppendInfo{}, err
 	}
 	end := l.offsets.end.Load()
-	if span.bytes == 0 { // there is no batch to append
+	if span.bytes == 0 {
 		return AppendInfo{
 			FirstOffset:    end,
 			LastOffset:     end - 1,
@@ -58,9 +58,9 @@ func (w Writer) AppendAsFollower(batches []byte, leaderEpoch int32) (AppendInfo,
 	if err := l.appender.checkSpace(w.priority, span.bytes); err != nil {
 		return AppendInfo{}, err
 	}
-	// A mirror calls this method on the partition's leader, with batches that keep the leader epochs of another cluster. Suppose
-	// that the leader has begun epoch 9 without writing a record, and the batches have epoch 4. The log's list of epochs must
-	// ascend, so epoch 9 is removed from the list to make way for epoch 4. An epoch that has records stays in the list.
+	// A mirror calls this method on the partition's leader, with batches that keep the leader epochs of its source. Suppose that
+	// the leader has begun epoch 9 without writing a record, and the batches have epoch 4. The log's list of epochs must ascend,
+	// so epoch 9 is removed from the list to make way for epoch 4. An epoch that has records stays in the list.
 	hasHigherEpoch := l.Metadata.epochs.hasEpochOrLater(span.firstEpoch + 1)
 	if hasHigherEpoch {
 		l.Metadata.dropEmptyEpoch(end)

@@ -12,17 +12,14 @@ import (
 // appender writes batches to the active segment, begins new segments, and tells the other parts
 // of the log about both. It does not check that the offsets of the batches continue the log. The caller of its methods
 // holds core.mu. Only appendCopy takes that lock itself.
-//
-// Errors are of two kinds. status.storageError fails only this append. status.fail stops the log for good, because the
-// state of its files is unknown.
 type appender struct {
-	*core               // the state that all parts of a log share: mu, status, segments, offsets and more
-	reader    *Reader   // learns which batches are the newest, and where they are
-	metadata  *Metadata // the topic id and the leader epochs
+	*core
+	reader    *Reader
+	metadata  *Metadata
 	producers *Producers
 	flusher   *Flusher
 	limit     *Limit
-	space     Space // hands out the space that is held in reserve for a full disk
+	space     Space
 }
 
 // checkSpace returns an error if the disk is too full for an append. p says how much of the reserve the append is allowed to use.
@@ -40,11 +37,11 @@ func (a *appender) checkSpace(p Priority, bytes int) error {
 // metadata files, a new segment, and the batches. The later updates, such as index entries, can stay in memory until
 // there is space.
 func (a *appender) write(batches []byte, span batchRange, p Priority) (AppendInfo, error) {
-	if err := a.dir.cache.awaitDescriptors(); err != nil { // waits while too many files are in use
+	if err := a.dir.cache.awaitDescriptors(); err != nil {
 		return AppendInfo{}, a.status.storageError("append", err)
 	}
 	a.flusher.emptyAndUntouched = false
-	if err := a.metadata.write(); err != nil { // writes only the files that are outdated
+	if err := a.metadata.write(); err != nil {
 		return AppendInfo{}, a.status.failUnlessFull("writing the metadata", err)
 	}
 	if err := a.rollIfNeeded(len(batches), span); err != nil {
@@ -85,7 +82,7 @@ func (a *appender) writeToFile(s *segment, batches []byte, position int64, p Pri
 		return a.status.storageError("append", err)
 	}
 	defer s.file.release()
-	s.allocateAhead(file, int64(len(batches)), int64(a.cfg.Load().SegmentBytes)) // preallocates disk blocks for large appends
+	s.allocateAhead(file, int64(len(batches)), int64(a.cfg.Load().SegmentBytes))
 	_, err = file.WriteAt(batches, position)
 	for vfs.IsNoSpace(err) { // try again as long as a part of the reserve can be freed
 		released := a.space.Release(p, err)

@@ -5,9 +5,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// Aside saves the records that a truncation removes ("sets them aside"), so that an operator can recover them. Its methods
-// are called with the log's locks held, and may only read the log's offsets. The saved records are durable when a method
-// returns. A full disk is no error: the method logs what it could not save, and the truncation goes on.
+// Aside sets aside the records that a truncation removes. Its methods are called with the log's locks held, and may only read
+// the log's offsets. The saved records are durable when a method returns. A full disk is no error: the method logs what it
+// could not save, and the truncation goes on.
 type Aside interface {
 	// Begin is called first. It makes Log.CommittedOffset durable: the highest value that the high watermark has had. If a crash
 	// interrupts the truncation, the next attempt thus knows that the records it has yet to remove were committed.
@@ -90,7 +90,7 @@ func (l *Log) truncateSettingAside(offset, firstAside, committed int64) error {
 	t := truncation{log: l, save: moveSegment} // it calls save for each segment that it removes
 	switch {
 	case !losesAll:
-		return t.truncateTo(offset) // cuts the oldest affected segment in place, and removes the later ones
+		return t.truncateTo(offset)
 	case l.offsets.hasRemote():
 		return t.truncateTo(offset) // removes all segments, and chooses where a tiered log starts again
 	default:

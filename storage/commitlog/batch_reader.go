@@ -92,7 +92,7 @@ func checkCRCInFile(file vfs.File, position, size int64) error {
 		if err := readPadded(file, piece, position+at); err != nil {
 			return err
 		}
-		_, _ = sum.Write(piece) // never fails
+		_, _ = sum.Write(piece)
 	}
 	return sum.Check()
 }

@@ -2,8 +2,7 @@ package commitlog
 
 import "errors"
 
-// After a crash, recovery checks the log from its recovery point on, and rebuilds the indexes and the producers' state from there.
-// A checkpoint moves that point into the active segment, so that recovery does not have to read the whole segment.
+// A checkpoint moves the recovery point into the active segment, so that recovery does not have to read the whole segment.
 
 // UncheckedBytes returns how many bytes of the active segment recovery would have to check
 // after a crash.

@@ -21,20 +21,19 @@ func (l *Log) Close(ctx context.Context) error {
 	if _, err := l.Finish(); err != nil {
 		return err
 	}
-	if l.status.closedCleanly { // this is the second call
+	if l.status.closedCleanly {
 		return nil
 	}
 	if err := l.Flusher.syncAndAdvance(); err != nil {
 		return err
 	}
 	l.status.closedCleanly = true
-	l.segments.discard() // closes the files
+	l.segments.discard()
 	return nil
 }
 
-// Finish does the writes of Close. It "seals" the active segment: it completes the indexes, and truncates the files to their final
-// size. It also writes the producers' state and the Metadata (the topic's id and the leader epochs). Nothing can be appended
-// afterwards.
+// Finish does the writes of Close. It seals the active segment. It also writes the producers' state and the Metadata. Nothing can
+// be appended afterwards.
 //
 // To close many logs, call Finish for all of them first, so that the file system can make them durable together.
 // unsynced reports whether Close will have to wait for fsyncs.

@@ -22,7 +22,7 @@ var ErrCompactionObsolete = errors.New("the log has changed during its compactio
 // Compactor is the part of a log that replaces sealed segments with compacted ones, and knows how
 // far the log is compacted.
 type Compactor struct {
-	*core     // the log's state, and its locks mu and syncMu
+	*core
 	producers *Producers
 	flusher   *Flusher
 	deleted   *deletedFiles
@@ -33,8 +33,8 @@ type Compactor struct {
 
 // onTruncated is called when the log is truncated to end. The caller holds mu.
 func (c *Compactor) onTruncated(end int64) {
-	c.truncating.Add(2)    // ends each Compaction; the count stays odd or even
-	lower(&c.cleaned, end) // cleaned = min(cleaned, end)
+	c.truncating.Add(2) // ends each Compaction; the count stays odd or even
+	lower(&c.cleaned, end)
 }
 
 // onEmptied is called when the log is emptied. It then counts as never compacted. The caller holds mu.
@@ -66,8 +66,8 @@ func (c *Compactor) Resume() { c.pauseCalled.Store(false) }
 //
 //   - The log is damaged, and waits for its repair.
 //   - The log is tiered. A tombstone would vanish while remote storage keeps the record that it deletes.
-//   - The log is a mirror's copy of another cluster's log, and the copy has stopped on a problem, or takes test writes (a
-//     "drill"). Its latest records may be discarded later, so they must not replace older ones.
+//   - The log is a mirror's copy that has stopped on a problem, or is in a drill. Its latest records may be discarded later, so
+//     they must not replace older ones.
 func (c *Compactor) Paused() bool {
 	cfg := c.cfg.Load()
 	state := mirrorconfig.State(cfg.MirrorState)

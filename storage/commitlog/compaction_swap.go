@@ -50,7 +50,7 @@ func (c *Compaction) swap(s *segment, old []*segment) error {
 		return compactor.status.fail("replacing segments", err)
 	}
 	for _, o := range old {
-		o.discard() // closes its files
+		o.discard()
 	}
 	compactor.mu.Lock()
 	compactor.flusher.advanceRecoveryPoint() // the new segment is durable, so the recovery point may be able to pass it
@@ -126,7 +126,6 @@ func (c *Compactor) swapNames(s *segment, old []*segment) error {
 	return c.dir.syncOrFail()
 }
 
-// markAsSwap gives all files of a segment the suffix .swap.
 func markAsSwap(s *segment) error {
 	if err := s.file.rename(swapSuffix); err != nil {
 		return err

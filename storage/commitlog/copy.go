@@ -11,9 +11,9 @@ import (
 // Copy copies a log, the source, into another one, the target, while the source is in use. The target is usually on another disk.
 // Call BeginCopy, then Next until it is done, and then Finish, after which the target replaces the source. To give up, call End.
 //
-// The batches are checked like those of any read, and then the kernel copies them. The target is a valid log of
-// its own at any time: a crash or a stop in between leaves a log that the next Copy, or Kafka, can
-// continue. Its segments begin where those of the source begin. The copy stops at damage until that is repaired.
+// The batches are checked like those of any read, and then the kernel copies them. The target is a valid log of its own at any time: a
+// crash or a stop in between leaves a log that the next Copy, or Kafka, can continue. Its segments begin where those of the source
+// begin. A Copy stops at damage until that is repaired.
 //
 // If the source is tiered, the target gets only the local segments. It still gets the source's log start offset and all leader epochs.
 //

@@ -17,7 +17,7 @@ func (c *Copy) removeDifference() error {
 	// begins. That segment may still have records below the log start offset, and the target's history includes those records.
 	sourceHistory := c.source.Metadata.history(c.source.StartOffset())
 	targetHistory := c.target.Metadata.history(min(c.target.BaseOffset(), c.target.StartOffset()))
-	sourceLocalStart := c.source.LocalStartOffset() // the first offset that is readable from the disk, and not only from remote storage
+	sourceLocalStart := c.source.LocalStartOffset()
 
 	if c.targetPredatesEmptying(sourceHistory, targetHistory) || c.targetBeginsLater(sourceHistory.start, sourceLocalStart) {
 		return c.target.TruncateFullyAndStartAt(sourceHistory.start)

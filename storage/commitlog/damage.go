@@ -12,8 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
-// This file keeps the list of a log's damage. The package comment explains who finds it, and how it ends.
-
 // ErrDamaged is part of the error of an operation that has met damage. The error also wraps kerr.KafkaStorageError, so that clients
 // try again. If no replica has the records, it wraps kerr.CorruptMessage instead.
 var ErrDamaged = errors.New("the log is damaged")

@@ -10,7 +10,7 @@ import (
 )
 
 // A damaged log stores its list of damage, so that the repair goes on after a restart. The checks would find most damage again. But
-// they cannot see that the producers' state lacks batches, or that the copy of a compacted log is unfinished.
+// they cannot see that the producers' state lacks batches, or that the repair of a compacted log is unfinished.
 
 // saveDamage makes the list durable, or removes the file of an empty one. A full disk is no error. The caller holds mu.
 func (c *core) saveDamage() error {
@@ -46,7 +46,7 @@ func (c *core) loadDamage() error {
 	for _, d := range list {
 		isOfSegment := slices.Contains([]string{logSuffix, indexSuffix, timeSuffix, txnSuffix}, d.Suffix)
 		if isOfSegment && hasSegmentAt(c.segments.list(), d.Segment) && d.Segment <= d.From && d.From <= d.To {
-			_ = c.noteDamage(&d) // the error only repeats d
+			_ = c.noteDamage(&d)
 		}
 	}
 	return nil

@@ -20,7 +20,7 @@ type deletedFile struct {
 // deletedFiles removes the files of segments in two steps: it renames them at once, and removes
 // them later.
 type deletedFiles struct {
-	*core     // the state that the parts of a log share, such as its lock mu and its directory
+	*core
 	snapshots *snapshots
 
 	files []deletedFile // oldest first; guarded by the log's mu
@@ -33,7 +33,7 @@ func (df *deletedFiles) dropAll(segments iter.Seq2[int, *segment]) error {
 }
 
 // saveFunc may save the batches of a segment elsewhere before its files are dropped. A truncation that removes committed records
-// uses it to keep a copy of them.
+// uses it to set them aside.
 type saveFunc func(*segment) error
 
 func saveNothing(*segment) error { return nil }
@@ -48,7 +48,7 @@ func (df *deletedFiles) saveThenDropAll(segments iter.Seq2[int, *segment], save 
 		if err == nil {
 			err = df.drop(s)
 		}
-		s.discard() // closes the files
+		s.discard()
 	}
 	return err
 }

@@ -18,8 +18,8 @@ import (
 // from join has no such protection.
 type logDir struct {
 	fs     vfs.FS
-	cache  *FileCache // limits how many files of segments are open
-	status *status    // says whether the log is open, closed or has failed
+	cache  *FileCache
+	status *status
 
 	mu   sync.RWMutex
 	path string
@@ -73,7 +73,7 @@ func (d *logDir) touch(name string) error {
 
 // setModTime sets a file's modification time, unless the directory is abandoned.
 func (d *logDir) setModTime(f *cachedFile, modified time.Time) error {
-	f.mu.Lock() // guards the file's name
+	f.mu.Lock()
 	defer f.mu.Unlock()
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -94,10 +94,10 @@ func (d *logDir) String() string { return d.join("") }
 // listing is the content of a partition's directory.
 type listing struct {
 	files                 []diskFile // the files whose names begin with an offset, such as segments and indexes
-	hasTopicID, hasEpochs bool       // partition.metadata (metadataFile) and leader-epoch-checkpoint (epochsFile) exist
-	damaged               bool       // the damageFile exists
-	tiered                bool       // the empty tieredFile exists: older records may be in remote storage
-	endUnknown            bool       // the empty unknownEndFile exists: the partition may have records that this new log lacks
+	hasTopicID, hasEpochs bool
+	damaged               bool
+	tiered                bool
+	endUnknown            bool
 }
 
 // list lists the directory, and creates it if it is missing. It removes the temporary files that a crash has left.

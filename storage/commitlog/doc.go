@@ -17,13 +17,16 @@
 //	leader-epoch-checkpoint          leader epoch → first offset
 //	partition.metadata               the topic's id
 //	gracchus-damage.json             the damage that waits for its repair, if any
-//	gracchus-holes                   how far the holes reach that the log has copied, if any
-//	gracchus-tiered if this empty file exists, older records may be in remote storage
+//	gracchus-holes                   how far the holes reach that the log has got from another log, if any
+//	gracchus-tiered                  if this empty file exists, older records may be in remote storage
 //	gracchus-end-unknown             if this empty file exists, remote storage may have records past the log's end
 //
 // Only the last segment, the active one, is written to. All others are sealed: their indexes
 // are complete and have their final size. They do not change until retention, compaction or
-// truncation removes them.
+// truncation removes them. An offset numbers a record, and a position is a byte in a segment's file.
+// A log's base offset is where its first local segment begins.
+//
+// Package storage defines the words of log directories, package tiering those of uploads, and package mirror those of mirrors.
 //
 // # Parts
 //
@@ -50,7 +53,7 @@
 //
 // When an append returns, its data is in the kernel's page cache: killing the process loses
 // nothing. [Flusher.Sync] makes it survive a power loss; flush.messages=1 does so before each
-// acknowledgement. Appends that wait at the same time share one fsync. The recovery point is the offset
-// below which everything is durable, including indexes. Recovery after a crash starts there. The offsets of records that
-// a power loss has taken are not used again; see [Limit] and [Log.AppendGap].
+// acknowledgement. Appends that wait at the same time share one fsync. Below the synced offset, the records
+// are durable. Below the recovery point, their indexes are too, and recovery after a crash starts there. The offsets of
+// records that a power loss has taken are not used again; see [Limit] and [Log.AppendGap].
 package commitlog

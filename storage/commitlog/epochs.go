@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 )
 
-// epochStart is a leader epoch and its first offset.
 type epochStart struct {
 	epoch  int32
 	offset int64
@@ -117,7 +116,7 @@ func (e *epochs) endOffset(epoch int32, logEnd int64) (int32, int64) {
 	if n == 0 || epoch == -1 || epoch > e.entries[n-1].epoch {
 		return -1, -1
 	}
-	i := sort.Search(n, func(i int) bool { return e.entries[i].epoch > epoch }) // the first entry with a later epoch
+	i := sort.Search(n, func(i int) bool { return e.entries[i].epoch > epoch })
 	switch i {
 	case 0:
 		return epoch, e.entries[0].offset
@@ -181,7 +180,6 @@ func epochsFrom(entries []epochStart, start int64) []epochStart {
 	return kept
 }
 
-// clear removes all entries.
 func (e *epochs) clear() (changed bool) {
 	if len(e.entries) == 0 {
 		return false

@@ -11,8 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// This file reads and writes a log's leader-epoch-checkpoint.
-
 // maxCheckpointBytes limits the size of the text files of a log, such as the leader epoch checkpoint, when they are read.
 const maxCheckpointBytes = 16 << 20
 

@@ -157,7 +157,7 @@ func closeAll(files []vfs.File) {
 func (c *FileCache) add(f *cachedFile) {
 	c.mu.Lock()
 	if f.slot == evicted {
-		c.reopened.CountRefusal() // the metrics show a file that had to be reopened as a refusal
+		c.reopened.CountRefusal()
 	}
 	c.ring.add(f)
 	c.mu.Unlock()

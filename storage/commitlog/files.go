@@ -68,7 +68,7 @@ func (f *cachedFile) acquireWithFlag(flag int) (vfs.File, error) {
 	if f.discarded.Load() {
 		return nil, &fs.PathError{Op: "open", Path: f.dir.join(f.name()), Err: fs.ErrClosed}
 	}
-	f.dir.cache.reserve() // may close idle files to make room
+	f.dir.cache.reserve()
 	file, err := f.dir.open(f.name(), flag)
 	if err != nil {
 		f.dir.cache.unreserve()
@@ -211,7 +211,6 @@ func (f *cachedFile) path() string {
 	return f.dir.join(f.name())
 }
 
-// with calls use with the open file.
 func (f *cachedFile) with(use func(vfs.File) error) error {
 	file, err := f.acquire()
 	if err != nil {

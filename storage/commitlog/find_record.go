@@ -58,7 +58,7 @@ func (rd *Reader) findRecord(
 func firstMatch(magic int8, b []byte, match func(offset, timestamp int64) bool) (offset, timestamp int64, err error) {
 	// The limit for decompressed bytes is derived from a topic's max.message.bytes. Here the batch's size stands in for that setting.
 	limit := record.MaxDecompressed(int32(min(len(b), math.MaxInt32)))
-	if magic < 2 { // the old message formats
+	if magic < 2 {
 		for r, err := range record.Message(b).Records(limit) {
 			if err != nil || match(r.Offset, r.Timestamp) {
 				return r.Offset, r.Timestamp, err

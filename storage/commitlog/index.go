@@ -11,9 +11,9 @@ import (
 // indexFile is the common part of the offset index and the time index: a file of entries of the
 // same size, in ascending order.
 //
-// New entries are collected in memory, in the field tail. They are written when they fill a block, by flush, and when the
-// segment is "sealed", which means that it takes no more appends. On a full disk they stay in memory. Losing them in a crash does
-// no harm, because recovery rebuilds the entries from the recovery point on.
+// New entries are collected in memory, in the field tail. They are written when they fill a block, by flush, and when the segment
+// is sealed. On a full disk they stay in memory. Losing them in a crash does no harm, because recovery rebuilds the entries from
+// the recovery point on.
 //
 // As in Kafka, a new index has its full size (a sparse file of zeros), and is truncated when the segment is sealed or the log
 // closed. The size thus means nothing after a crash. The entries end where the zeros begin.
@@ -51,7 +51,6 @@ func (x *indexFile) create() error {
 	return file.Truncate(int64(x.max * x.width))
 }
 
-// len returns the number of entries.
 func (x *indexFile) len() (int, error) {
 	x.mu.RLock()
 	n := x.count
@@ -141,7 +140,6 @@ func (x *indexFile) append(entry []byte) error {
 	return err
 }
 
-// flush writes the entries that are only in memory.
 func (x *indexFile) flush() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -210,7 +208,6 @@ func (x *indexFile) readLocked(i int, dst []byte) error {
 	return x.file.with(func(f vfs.File) error { return readPadded(f, dst[:x.width], int64(i*x.width)) })
 }
 
-// bytes returns all entries.
 func (x *indexFile) bytes() ([]byte, error) {
 	if _, err := x.len(); err != nil {
 		return nil, err

@@ -47,7 +47,6 @@ func (ld *loader) load() error {
 	if err := ld.dropAllSegmentsIfUnusable(); err != nil {
 		return err
 	}
-	// Set the flag Tier.EndUnknown if this log replaces a lost tiered one, and so does not know where the partition ends.
 	if err := ld.loadUnknownEnd(found.endUnknown); err != nil {
 		return err
 	}
@@ -64,7 +63,7 @@ func (ld *loader) load() error {
 	if err := ld.syncDirAfterRecovery(); err != nil {
 		return err
 	}
-	return ld.writeTierFiles() // only for a tiered log: missing producer snapshots, and the file that marks it as tiered
+	return ld.writeTierFiles()
 }
 
 // readFiles loads what the recovery needs: the topic's id, the segments, the start offset and the leader epochs. It also removes
@@ -102,7 +101,7 @@ func (ld *loader) readFiles(found listing) error {
 	if err := l.Metadata.loadEpochs(&l.segments, found.hasEpochs, o.lostNothing()); err != nil {
 		return err
 	}
-	ld.loadRemoteRange() // a tiered log may start below its first local segment
+	ld.loadRemoteRange()
 	return nil
 }
 
@@ -154,8 +153,8 @@ func (ld *loader) ensureSegment(found listing) error {
 		return err
 	}
 	// The new log needs a sync if it replaces an older one.
-	hasOldRecoveryPoint := ld.options.RecoveryPoint > 0 // it describes the old files, and not the new segment
-	hadOldFiles := len(found.files) > 0                 // only a sync keeps removed files from coming back
+	hasOldRecoveryPoint := ld.options.RecoveryPoint > 0
+	hadOldFiles := len(found.files) > 0 // only a sync keeps removed files from coming back
 	if hasOldRecoveryPoint || hadOldFiles {
 		ld.recoveredOrReplaced = true
 	}
@@ -168,7 +167,7 @@ func (ld *loader) initPartsAtLogEnd() error {
 	l, o := ld.log, ld.options
 	isClean := o.Clean && !ld.recoveredOrReplaced // the log is as a clean stop has left it
 	end := l.offsets.end.Load()
-	l.Reader.tail.reset(l.segments.active(), end, l.segments.active().size.Load()) // tail caches the positions of the newest batches
+	l.Reader.tail.reset(l.segments.active(), end, l.segments.active().size.Load())
 	if err := l.Metadata.truncateEnd(end); err != nil {
 		return err
 	}

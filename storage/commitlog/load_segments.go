@@ -40,7 +40,6 @@ func (ld *loader) loadSegments(files []diskFile) error {
 	return nil
 }
 
-// fileSet is a set of file names.
 type fileSet map[string]bool
 
 func (set fileSet) has(base int64, suffix string) bool { return set[fileName(base, suffix)] }

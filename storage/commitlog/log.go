@@ -13,8 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
 
-// Log is one partition's log. Its own methods append, truncate, close and report offsets. Its "parts", the fields from Reader
-// to appender, do the rest. Each part has its own state, and lists in its fields the other parts that it depends on.
+// Log is one partition's log. Its own methods append, truncate, close and report offsets. Its parts, the fields from Reader to
+// appender, do the rest. Each part has its own state, and lists in its fields the other parts that it depends on.
 //
 // Concurrency: all methods of a log and its parts may be called by any goroutine. Two mutexes
 // in the embedded core serialise changes. They are taken in this order:
@@ -32,20 +32,20 @@ import (
 // segments, which is replaced and never changed in place. An append raises the segment's size before it raises the end
 // offset. So every offset below the end that the reader has loaded is already in the segment's file.
 type Log struct {
-	Reader    Reader    // finds batches by offset and by timestamp
-	Metadata  Metadata  // the topic's id and the leader epochs
-	Producers Producers // the state of producers and their transactions
-	Flusher   Flusher   // makes records durable
-	Tier      Tier      // hands segments to tiered storage
-	Retention Retention // removes the beginning of the log
-	Compactor Compactor // replaces segments with compacted ones
+	Reader    Reader
+	Metadata  Metadata
+	Producers Producers
+	Flusher   Flusher
+	Tier      Tier
+	Retention Retention
+	Compactor Compactor
 	limit     Limit
 	appender  appender
 
 	core
 	disk    Disk
-	aside   Aside                // saves the committed records that a truncation removes; may be nil
-	copying atomic.Pointer[Copy] // the running copy of this log to another log directory, or nil
+	aside   Aside
+	copying atomic.Pointer[Copy] // the running Copy of this log, or nil
 }
 
 // core is what the parts of a log share. Each part has one pointer to it. Separate pointers to its fields would
@@ -117,11 +117,11 @@ func newLog(o Options) *Log {
 	}
 	l.Compactor = Compactor{core: c, producers: producers, flusher: flusher, deleted: &l.Retention.deleted}
 
-	l.mu.producers = producers // for the work of mu's Unlock
+	l.mu.producers = producers
 	l.cfg.Store(o.Config)
-	l.segments.publish(nil) // an empty list
+	l.segments.publish(nil)
 	producers.state.RequireVerification(o.VerifyTransactions)
-	producers.reset(0) // the state of an empty log that ends at offset 0
+	producers.reset(0)
 	l.cleaned.Store(o.CleanedOffset)
 	l.Reader.newest.init()
 	return l
@@ -198,7 +198,7 @@ func (l *Log) ClearLost() {
 // Config returns the topic's configuration.
 func (l *Log) Config() *config.Topic { return l.cfg.Load() }
 
-// MirrorState says whether the topic is a copy of a topic in another cluster, and in which phase of the mirroring it is.
+// MirrorState says whether the topic is a mirror's copy, and in which phase it is.
 func (l *Log) MirrorState() mirrorconfig.State { return mirrorconfig.State(l.Config().MirrorState) }
 
 // SetConfig replaces the configuration from the next append on.

@@ -15,7 +15,7 @@ import (
 // The topic's id and the epochs each have a file. Most changes are only noted in memory at first. The method write updates the
 // files before records are appended or count as durable.
 type Metadata struct {
-	*core // what all parts of a log share: the mutex mu, the directory, the offsets and the status
+	*core
 	// onTruncate, if not nil, writes the checkpoint files of the log directory after a truncation has lowered the log's offsets.
 	// It must have succeeded before the next append.
 	onTruncate func(protocol.TopicPartition) error
@@ -23,7 +23,7 @@ type Metadata struct {
 	topicID atomic.Pointer[protocol.TopicID] // changed with mu held; nil: unknown
 
 	// These flags tell Metadata.write what is left to do. They are guarded by mu.
-	idSaved            bool // the file partition.metadata has the topic's id
+	idSaved            bool
 	writePending       bool // a file may be outdated; idSaved and epochs.dirty say which one
 	syncDirOnWrite     bool // the directory must be synced right after the files are written
 	checkpointsPending bool // onTruncate must still be called

@@ -46,7 +46,7 @@ func (m *Metadata) beginEpoch(epoch int32, end int64) {
 }
 
 // recordEpochOfBatch adds the epoch of a batch that has just been written at offset, if the epoch is new. That happens when a follower
-// copies the first batch of an epoch. The epoch already has records, so the file is written at once. The caller holds mu.
+// fetches the first batch of an epoch. The epoch already has records, so the file is written at once. The caller holds mu.
 func (m *Metadata) recordEpochOfBatch(epoch int32, offset int64) error {
 	if m.epochs.hasEpochOrLater(epoch) { // true for nearly every batch
 		return nil
@@ -124,8 +124,8 @@ func (m *Metadata) setEpochs(epochs []epochStart) error {
 	return nil
 }
 
-// copyEpochsUpToEnd is for a log that is still being built as a copy of source, in another directory. It takes the source's leader
-// epochs that begin below this log's end, and writes them. The caller holds mu.
+// copyEpochsUpToEnd is for a log that is still being built as the future log of source. It takes the source's leader epochs that
+// begin below this log's end, and writes them. The caller holds mu.
 func (m *Metadata) copyEpochsUpToEnd(source *Metadata) error {
 	return m.setEpochs(epochsBelow(source.epochs.all(), m.offsets.end.Load()))
 }

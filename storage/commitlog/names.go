@@ -21,10 +21,10 @@ const (
 	// These are whole file names.
 	epochsFile     = "leader-epoch-checkpoint"
 	metadataFile   = "partition.metadata"
-	holesFile      = "gracchus-holes"       // how far the holes reach that the log has copied
-	damageFile     = "gracchus-damage.json" // the damage that waits for its repair
-	tieredFile     = "gracchus-tiered"      // an empty file: older records may be in remote storage; see tierState
-	unknownEndFile = "gracchus-end-unknown" // an empty file: the partition may have records that this new log lacks; see Tier.EndUnknown
+	holesFile      = "gracchus-holes"
+	damageFile     = "gracchus-damage.json"
+	tieredFile     = "gracchus-tiered"
+	unknownEndFile = "gracchus-end-unknown"
 )
 
 func fileName(base int64, suffix string) string {
@@ -65,7 +65,7 @@ func parseFileName(name string) (f diskFile, ok bool) {
 	digits, suffix, _ := strings.Cut(name, ".")
 	f.suffix = "." + suffix
 	switch f.suffix {
-	case logSuffix, indexSuffix, timeSuffix, txnSuffix, snapshotSuffix: // a known suffix
+	case logSuffix, indexSuffix, timeSuffix, txnSuffix, snapshotSuffix:
 	default:
 		return diskFile{}, false
 	}

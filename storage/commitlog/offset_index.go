@@ -9,9 +9,6 @@ import "github.com/gracchus-mq/gracchus/protocol/wire"
 //
 // One entry is added per index.interval.bytes of log. To find an offset, search the index and
 // then scan a short part of the log.
-//
-// The methods build on indexFile.search. It finds the last entry for which a function returns true, copies that entry into a
-// buffer, and returns its number, or −1 if there is none.
 type offsetIndex struct {
 	indexFile
 }
@@ -113,5 +110,5 @@ func (x *offsetIndex) truncate(offset int64) error {
 	if err != nil {
 		return err
 	}
-	return x.truncateEntries(i + 1) // keeps the entries 0 to i
+	return x.truncateEntries(i + 1)
 }

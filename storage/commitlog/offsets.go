@@ -11,16 +11,13 @@ import (
 //
 //	0 ≤ start ≤ last stable offset ≤ high watermark ≤ end
 //	local start = max(start, base offset) ≤ high watermark
-//	−1 ≤ copied offset < end (see Tier)
+//	−1 ≤ uploaded offset < end (see Tier)
 //	0 ≤ recovery point ≤ synced offset ≤ end (see Flusher)
 //	−1 ≤ cleaned offset ≤ end (see Compactor)
 //
 // These lines are independent of each other: a follower can have synced records that are not committed, and
 // records can be committed or deleted before they are synced. Each offset is read atomically, but two reads
 // can see different moments.
-//
-// The base offset is where the first local segment begins. The copied offset is the last one that is in
-// tiered storage, and the cleaned offset says how far compaction has come.
 type logOffsets struct {
 	// start is the first offset that can be read. Only in a tiered log can it be below the first local
 	// segment. Only truncation lowers it. It changes with the log's mu held.
@@ -28,7 +25,7 @@ type logOffsets struct {
 	// The records in [start, remoteEnd) are only in tiered storage. If there are any, remoteEnd equals the base offset.
 	// Otherwise it is at most start, and 0 in a log that was never tiered. It changes with the log's mu held.
 	remoteEnd atomic.Int64
-	// tierCopiedEnd is the copied offset plus one. It changes with hwMu held.
+	// tierCopiedEnd is the uploaded offset plus one. It changes with hwMu held.
 	tierCopiedEnd atomic.Int64
 	// highWatermark is between the local start and end. Truncation and a follower may lower it. It changes
 	// with hwMu held.
@@ -49,10 +46,8 @@ type logOffsets struct {
 	hwMu sync.Mutex
 }
 
-// localStart returns the first offset that can be read from the disk.
 func (o *logOffsets) localStart() int64 { return max(o.start.Load(), o.remoteEnd.Load()) }
 
-// hasRemote reports whether some records are only in remote storage.
 func (o *logOffsets) hasRemote() bool { return o.start.Load() < o.remoteEnd.Load() }
 
 // isRemote reports whether the record at an offset is only in remote storage.

@@ -44,8 +44,8 @@ type Options struct {
 	// VerifyTransactions returns the current transaction.partition.verification.enable. nil
 	// verifies nothing.
 	VerifyTransactions func() bool
-	// OldProducerIDBound returns how many producer ids the cluster had handed out before its first mirror. A mirror copies batches
-	// from another cluster with their producer ids, and only ids below this number can clash with those. Optional.
+	// OldProducerIDBound returns how many producer ids the cluster had handed out before its first mirror. Only ids below this
+	// number can clash with those in the batches that a mirror copies. Optional.
 	OldProducerIDBound func() int64
 	// OnTruncate, if set, must write the checkpoints of the recovery point, the start offset and the cleaned offset. It is called
 	// when one of them may have decreased, before the next append. A tiered log also calls it when the start offset can no longer
@@ -63,7 +63,7 @@ type Options struct {
 	Space Space
 	// Limits stores the offset limit. Without it, all offsets may be acknowledged.
 	Limits LimitStore
-	// Aside saves, for the operator, the committed records that [Log.SetAsideAndTruncateTo] removes. Optional.
+	// Aside sets aside the committed records that [Log.SetAsideAndTruncateTo] removes. Optional.
 	Aside Aside
 	// Disk describes the state of the log directory. Optional.
 	Disk     Disk
@@ -78,10 +78,10 @@ func (o *Options) lostNothing() bool { return o.Clean || o.KeptWrites }
 type Disk interface {
 	// Path returns the directory's path.
 	Path() string
-	// Hangs reports whether writes to the directory are pending and none has completed for a
-	// while. Code that also serves other logs should then not wait for a log in this directory.
+	// Hangs reports whether the directory hangs. Code that also serves other logs should then not wait for a log in this
+	// directory.
 	Hangs() bool
-	// Stalled reports whether the directory has hung for so long that other brokers should lead.
+	// Stalled reports whether the directory is stalled.
 	Stalled() bool
 	// BeginAppend is called before an append of a client's records, and EndAppend after it.
 	// BeginAppend returns an error if too many bytes already wait for the disk, because waiting

@@ -1,15 +1,13 @@
 package commitlog
 
-// Priority decides how much of a disk's reserve an append may use. The reserve is space that a log directory keeps back, so
-// that the appends which help to free space still succeed when the disk is full. The constants go from low to high, and each
-// priority leaves a part of the reserve to the higher ones.
+// Priority decides how much of the reserve an append may use, so that the appends which help to free space still succeed when
+// the disk is full. The constants go from low to high, and each priority leaves a part of the reserve to the higher ones.
 type Priority int8
 
 const (
 	// Ordinary appends get none of the reserve. They fail until the disk has room again.
 	Ordinary Priority = iota
-	// Draining appends let a queue (a share group) or a relay topic finish records, for example by writing dead letters. They
-	// can be large.
+	// Draining appends let a queue or a relay topic finish records, for example by writing dead letters. They can be large.
 	Draining
 	// GroupState is for offset commits, acknowledgements and the members of groups.
 	GroupState
@@ -17,7 +15,7 @@ const (
 	// uploads wait for that offset.
 	Unblocking
 	// RemoteMetadata is for the topic that lists the remote segments. A tiered log can delete a local segment only after its
-	// copy is listed there.
+	// remote segment is listed there.
 	RemoteMetadata
 )
 

@@ -17,7 +17,7 @@ const noOpenTransaction int64 = math.MaxInt64
 //
 // A transaction is "open" until its marker is appended. It is "unfinished" for longer: until the high watermark has passed that marker.
 type Producers struct {
-	*core // what all parts of the log share, such as mu and offsets
+	*core
 	// oldProducerIDBound returns how many producer ids this cluster had handed out before it first mirrored another cluster. Only
 	// those ids can clash with the ids in mirrored batches. It may be nil.
 	oldProducerIDBound func() int64

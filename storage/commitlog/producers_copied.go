@@ -2,9 +2,9 @@ package commitlog
 
 import "github.com/gracchus-mq/gracchus/config/mirrorconfig"
 
-// forgetMirrored handles a clash of producer ids in a topic that a mirror has copied from another cluster. Both clusters
-// count their ids from 0, so a producer of this cluster may have the same id as a copied one. forgetMirrored removes the
-// copied batches from that producer's state. The caller holds mu, and this replica leads.
+// forgetMirrored handles a clash of producer ids in a topic that a mirror has copied. Both clusters count their ids from 0, so
+// a producer of this cluster may have the same id as a copied one. forgetMirrored removes the copied batches from that
+// producer's state. The caller holds mu, and this replica leads.
 //
 // Followers, snapshots and recovery build the state from all batches of an id, and so bring the copied ones back. A leader
 // therefore calls forgetMirrored before each use of a producer's state.

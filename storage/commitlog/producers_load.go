@@ -31,7 +31,7 @@ func (p *Producers) load(clean bool) error {
 	// After a crash, the log's recovery runs before this method, and may have built the state already. An unbuilt state ends at 0.
 	builtByRecovery := p.state.EndOffset() == end && end > 0
 	if builtByRecovery {
-		p.updateFirstUnstable() // derives the first offset of the oldest open transaction from the state
+		p.updateFirstUnstable()
 	} else if err := p.rebuild(end); err != nil {
 		return err
 	}
@@ -172,7 +172,7 @@ func (p *Producers) replaySegment(s *segment, state *producerstate.State, from, 
 			next.damage.LeftOut = true
 			_ = view.report(next.damage) // the repair builds the state again
 		}
-		if next.batch != nil && next.magic >= 2 { // older formats have no producer ids
+		if next.batch != nil && next.magic >= 2 {
 			state.Append(next.batch)
 		}
 	}

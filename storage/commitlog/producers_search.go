@@ -25,8 +25,8 @@ const searchWindow = 1024
 // check validates a batch against its producer's state, and returns the earlier batch if b is a retry. Unlike
 // producerstate.State.Check, it also finds duplicates that the snapshot has left out. The caller holds mu.
 func (p *Producers) check(b record.Batch, o record.Origin) (*producerstate.CachedBatch, error) {
-	// Batches that a mirror has copied from another cluster may have the same producer id, but belong to another producer. Remove
-	// them from the state of that id, so that b is not compared with them. b itself is no such copy: the mirror does not call check.
+	// Batches that a mirror has copied may have the same producer id, but belong to another producer. Remove them from the state of
+	// that id, so that b is not compared with them. b itself is no such batch: the mirror does not call check.
 	p.forgetMirrored(b.ProducerID())
 	dup, err := p.state.Check(b, o)
 	if err == nil {

@@ -14,12 +14,12 @@ import (
 // truncation and compaction can replace the list of segments meanwhile. The read then fails on a closed file. After an error, the
 // methods therefore check whether such a change explains it.
 //
-// An offset numbers a record, and a position is a byte in a segment's file. The parameters from and upTo are offsets.
+// The parameters from and upTo are offsets.
 type Reader struct {
-	*core // the state that all parts of the log share
+	*core
 
-	tail   tail   // remembers the positions of the newest batches
-	newest newest // knows which records need no check
+	tail   tail
+	newest newest
 	// loadedEnd is the end offset at which the log was loaded. This process has built the transaction indexes for the records from there on.
 	loadedEnd atomic.Int64
 }

@@ -2,8 +2,6 @@ package commitlog
 
 import "errors"
 
-// This file finds the aborted transactions that a read_committed consumer gets with its records.
-
 // AbortedTransactions returns the aborted transactions that overlap the offsets [from, upTo), in the order of their markers. The error
 // wraps ErrRemote if the offset from is in remote storage by now, because some markers may be there, too.
 func (rd *Reader) AbortedTransactions(from, upTo int64) ([]AbortedTxn, error) {

@@ -8,9 +8,6 @@ import (
 
 // recovery checks the segments that a crash may have damaged, and finds the end of the log. It
 // runs once, while the log is loaded.
-//
-// Everything below the "recovery point" was synced before the crash. Segments there are trusted with their indexes, and are
-// read only if an index is missing or damaged. A "sealed" segment takes no more appends; only the last one is not sealed.
 type recovery struct {
 	*core
 	metadata  *Metadata
@@ -168,7 +165,7 @@ func (rc *recovery) noteMissingEnd(s *segment, next int64, kind damageKind) {
 	d := s.missingEnd(rc.offsets.end.Load(), next)
 	d.Kind = kind
 	d.LeftOut = true
-	_ = rc.noteDamage(d) // the error only repeats d
+	_ = rc.noteDamage(d)
 }
 
 // removeFrom removes the segments from index i on.

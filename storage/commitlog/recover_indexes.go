@@ -44,7 +44,7 @@ func (rc *recovery) beginIndexRebuild(s *segment) error {
 // emptyOffsetIndex removes the file of the offset index durably if that is needed, and otherwise only empties it.
 func (rc *recovery) emptyOffsetIndex(s *segment) error {
 	if rc.nextLoadTrustsIndexes(s) {
-		if err := s.indexes().offsets.restartInMemory(); err != nil { // removes the file
+		if err := s.indexes().offsets.restartInMemory(); err != nil {
 			return err
 		}
 		return rc.dir.fs.SyncDir(rc.dir.join(""))
@@ -59,7 +59,7 @@ func (rc *recovery) finishIndexRebuild(s *segment) error {
 			return err
 		}
 	}
-	return s.seal() // writes the offset index
+	return s.seal()
 }
 
 func (rc *recovery) makeTimeAndTxnIndexesDurable(s *segment) error {

@@ -13,8 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
-// This file recovers one segment while its log is loaded.
-
 // recoveryBuffer is how much of a segment is read at once, unless a batch is larger.
 const recoveryBuffer = 1 << 20
 
@@ -22,7 +20,7 @@ const recoveryBuffer = 1 << 20
 // updates the indexes. It moves the log's end offset to the segment's end, and updates the producers' state. limit is the base offset
 // of the next segment, or math.MaxInt64.
 func (rc *recovery) recoverSegment(s *segment, checkFrom, limit int64) (truncated bool, err error) {
-	rc.dir.changed = true // the next sync must include the directory
+	rc.dir.changed = true
 	if rc.logIsUnused {
 		s.recoverEmpty()
 		return false, nil
@@ -262,7 +260,7 @@ func (rc *recovery) updateRecoveredState(s *segment, p piece) error {
 		return err
 	}
 	rc.offsets.end.Store(p.nextOffset())
-	if p.magic < 2 { // the old formats have neither leader epochs nor producers
+	if p.magic < 2 {
 		return nil
 	}
 	if p.damage == nil {

@@ -1,7 +1,6 @@
 package commitlog
 
-// Two offsets say how much of a log is durable. Below the synced offset, the records are. Below the recovery point, their indexes are
-// too. This file keeps both in step with the log.
+// This file keeps the synced offset and the recovery point in step with the log.
 //
 // It also updates checkedPosition: how many bytes at the start of the active segment a recovery would not have to check.
 

@@ -20,8 +20,8 @@ import (
 // and those of other replicas in place of the damaged ones. Its indexes are built from these batches. So a crash at any point leaves
 // the old segment or the new one, and a repair never removes an intact record.
 //
-// A compacted log is copied as a whole instead. Its replicas differ: one may have dropped a tombstone together with a record that the
-// other still has. A mixture of both would bring that record back.
+// A compacted log is fetched as a whole from another replica instead. Its replicas differ: one may have dropped a tombstone together
+// with a record that the other still has. A mixture of both would bring that record back.
 
 // RepairOptions are the parameters of Log.Repair.
 type RepairOptions struct {
@@ -136,7 +136,8 @@ func (r *repair) run() error {
 	return r.finish()
 }
 
-// checkLacking returns an error if offsets are missing. A copy goes on after the first ones, so that the operator sees all of them.
+// checkLacking returns an error if offsets are missing. A repair goes on after the first ones, so that the operator sees all of
+// them.
 func (r *repair) checkLacking() error {
 	if len(r.refused) == 0 {
 		return nil

@@ -45,7 +45,6 @@ func (r *repair) newCopy(s *segment, to *Replacement) (*segmentCopy, error) {
 	return c, nil
 }
 
-// copyAll copies the whole segment.
 func (c *segmentCopy) copyAll() error {
 	if err := c.copy(c.segment.base, c.limit); err != nil {
 		return err
@@ -133,7 +132,7 @@ func (c *segmentCopy) replaceDamage(p piece, end int64) error {
 	if err := c.report(d); errors.Is(err, errTruncated) {
 		return err
 	}
-	c.next = max(c.next, min(d.To, c.offsets.localStart())) // deleted records need no copy
+	c.next = max(c.next, min(d.To, c.offsets.localStart())) // deleted records need no repair
 	begin := max(c.next, d.From)                            // a hole may lie before the damage
 	after, err := c.intactFrom(d.To)
 	if err != nil {
@@ -226,7 +225,6 @@ func (c *segmentCopy) intactFrom(offset int64) (header, error) {
 	return h, err
 }
 
-// add appends a batch to the new segment.
 func (c *segmentCopy) add(h header, b record.Batch) error {
 	c.written = h
 	c.next = max(c.next, h.nextOffset())

@@ -83,8 +83,8 @@ func (c *segmentCopy) findOffer(offset, end int64, trustsInSync bool) (Offer, er
 	return Offer{}, ErrUnrepairable
 }
 
-// usable returns the beginning of an offer that can follow what the copy has. ok is false if its first batch cannot. If that batch
-// is intact and begins at or after end, ok is true without any batch.
+// usable returns the beginning of an offer that can follow what the new segment has. ok is false if its first batch cannot. If
+// that batch is intact and begins at or after end, ok is true without any batch.
 func (c *segmentCopy) usable(offer Offer, offset, end int64, trustsInSync bool) (first header, batches []byte, ok bool) {
 	previous := c.written
 	size := 0

@@ -28,7 +28,7 @@ func (c *segmentCopy) skip(d damage, end int64) error {
 		c.next = to
 		return nil
 	}
-	if c.to == nil { // this is the rehearsal
+	if c.to == nil {
 		c.next = to
 		return nil
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// Replacement is a new segment that compaction writes to replace sealed (no longer active) ones. Its files are not part of the log
-// before Finish. Only one goroutine may use it. It ends with Finish or Discard.
+// Replacement is a new segment that compaction writes to replace sealed ones. Its files are not part of the log before Finish.
+// Only one goroutine may use it. It ends with Finish or Discard.
 type Replacement struct {
 	compaction *Compaction
 	segment    *segment

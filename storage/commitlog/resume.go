@@ -39,7 +39,7 @@ func (rc *recovery) resume(s *segment, point int64) (position int64, err error) 
 
 // resumeAt is resume for a recovery point above the segment's base offset. The error may be errIndexesUnusable.
 func (rc *recovery) resumeAt(s *segment, point int64) (position int64, err error) {
-	ends, err := s.truncateIndexes(point) // ends has the last remaining entry of the offset index, and that of the time index
+	ends, err := s.truncateIndexes(point)
 	if err != nil {
 		return 0, err
 	}

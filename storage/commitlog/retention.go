@@ -12,13 +12,11 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// Retention is the part of a log that removes its beginning. It moves the start offset, deletes
-// expired segments, and removes the files of all deleted segments after a delay.
-//
-// In a tiered log, segments are copied to remote storage, and Retention deletes only their local files. The log start offset
-// then stays, and only the local start offset moves.
+// Retention is the part of a log that removes its beginning. It moves the start offset, deletes expired segments, and removes
+// the files of all deleted segments after a delay. In a tiered log, it deletes only the local files, so only the local start
+// offset moves.
 type Retention struct {
-	*core    // shared by all parts of the log; has mu, syncMu, cfg, status, dir, offsets and segments
+	*core
 	appender *appender
 	tier     *Tier
 
@@ -80,8 +78,8 @@ func (r *Retention) advanceStart(offset int64) {
 //
 // A segment whose age cannot be proved stays until its repair, unless it exceeds retention.bytes or is below the start offset.
 //
-// A tiered log has the limits local.retention.bytes and local.retention.ms instead. They remove only
-// segments that have a remote copy, and do not move the log start offset.
+// A tiered log has the limits local.retention.bytes and local.retention.ms instead. They remove only segments that are
+// uploaded, and do not move the log start offset.
 //
 // DeleteExpired also rewrites the file of the leader epochs, if the start offset has changed since the last write.
 func (r *Retention) DeleteExpired(now time.Time) (int, error) {
@@ -125,7 +123,7 @@ func (r *Retention) deleteExpired(now time.Time, proven map[*segment]bool) (int,
 		return 0, r.status.fail("applying retention", err)
 	}
 	if n > 0 && limits.tiered {
-		n, err = r.tier.selectForDeletion(n) // keeps the segments that still have to be copied
+		n, err = r.tier.selectForDeletion(n) // keeps the segments that still have to be uploaded
 		if err != nil {
 			return 0, err
 		}
