@@ -16,9 +16,9 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// A mirror can copy the ACLs of its source cluster. The differences are applied in up to four steps: add DENY entries, add ALLOW
-// entries, remove ALLOW entries, remove DENY entries. In that order a client only ever has rights that the old or the new ACLs give it.
-// The copying must end at a "switch", when this cluster takes over the topics from the source.
+// The differences between the ACLs of both clusters are applied in up to four steps: add DENY entries, add ALLOW entries, remove ALLOW
+// entries, remove DENY entries. In that order a client only ever has rights that the old or the new ACLs give it. The copying must end
+// at a switch.
 
 // aclStepPause lets the other brokers apply one step before the next begins. Brokers learn of literal and prefixed ACLs
 // through separate notifications, which may arrive in any order.
@@ -71,7 +71,6 @@ func (s *aclSync) runRound(ctx context.Context, metadata *source.Metadata, isReq
 // have the same ACLs. Copying from a broker that lags could bring back a revoked permission.
 func (s *aclSync) plan(ctx context.Context, metadata *source.Metadata, isRequested bool) (*compare.ACLPlan, error) {
 	if s.cfg.ACLs == nil {
-		// source.Stop makes an error that the mirror's status shows as the given state.
 		return nil, source.Stop(mirrorstatus.Conflict, "%v", mirrorconfig.ErrNoAuthorizer)
 	}
 	there, err := s.client.ACLs(ctx)
@@ -126,8 +125,8 @@ func (s *aclSync) apply(ctx context.Context, plan *compare.ACLPlan) (err error) 
 }
 
 // checkWanted returns an error if the mirror must not copy ACLs any more, because a switch has begun. A switch may stop the source's
-// producers with an ACL, whose copy would stop the producers here, too. The check is made after the source's ACLs were read. If
-// no switch has begun by then, that ACL cannot be among them.
+// producers with an ACL, which would stop the producers here too if it were copied. The check is made after the source's ACLs were
+// read. If no switch has begun by then, that ACL cannot be among them.
 func (s *aclSync) checkWanted(ctx context.Context) error {
 	if err := s.cfg.ZooKeeper.Configs.Sync(ctx); err != nil { // so that the next read is not stale
 		return err
@@ -137,11 +136,11 @@ func (s *aclSync) checkWanted(ctx context.Context) error {
 		return err
 	}
 	mirrors := mirrorconfig.Parse(settings)
-	copyingMirror := mirrorconfig.ACLMirror(mirrors, s.client.ClusterID) // the mirror that copies this source's ACLs, or ""
+	copyingMirror := mirrorconfig.ACLMirror(mirrors, s.client.ClusterID)
 	if copyingMirror != s.client.Mirror {
 		return errors.New("the mirror does not copy them any more")
 	}
-	// The switch command of an earlier release does not turn the copy of ACLs off, so check the topics as well.
+	// The switch command of an earlier release does not turn the copying of ACLs off, so check the topics as well.
 	return s.cfg.Topics.CheckNotSwitched(ctx, mirrors, s.client.ClusterID)
 }
 
@@ -166,7 +165,7 @@ func (s *aclSync) applyStep(ctx context.Context, plan *compare.ACLPlan, step com
 	return failed
 }
 
-// PreviewACLs returns what a copy of the ACLs would change now. The mirror need not exist.
+// PreviewACLs returns what copying the ACLs would change now. The mirror need not exist.
 func (m *Manager) PreviewACLs(ctx context.Context, mirror string) (p mirrorstatus.ACLPreview) {
 	const unknownClusterID = ""
 	s := aclSync{cfg: m.cfg, client: &source.Client{Config: m.cfg.source(mirror, unknownClusterID)}}
@@ -202,6 +201,6 @@ func (s *aclSync) planPreview(ctx context.Context) (*compare.ACLPlan, error) {
 	if s.client.CopiesOurACLs(ctx) {
 		return nil, errors.New("the source copies the ACLs of this cluster, so both would undo each other's changes; leave out --acls")
 	}
-	const isRequested = true // a command has requested the comparison
+	const isRequested = true
 	return s.plan(ctx, metadata, isRequested)
 }

@@ -15,8 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
 
-// copyEnding ends the copy of one mirrored partition that this broker leads. That is needed before the topic takes writes: for good
-// after a promotion, or on trial in a "drill". It is also needed when the topic is fenced, because another cluster takes over.
+// copyEnding ends the copy of one mirrored partition that this broker leads. That is needed before a promotion, a drill or a fence.
 type copyEnding struct {
 	leadership   replica.Leadership
 	stateAtStart mirrorconfig.State // the topic's state when this work began
@@ -24,7 +23,6 @@ type copyEnding struct {
 	result       atomic.Pointer[endCopyResult] // nil before the first attempt
 }
 
-// endCopyResult is the result of the attempts to end the copy.
 type endCopyResult struct {
 	aborted           []mirrorstatus.Transaction // the transactions that were still open
 	offsetBeforeDrill int64                      // the log end offset without the drill's records; set only while a drill starts
@@ -109,7 +107,7 @@ func (e *copyEnding) describe(s *mirrorstatus.Partition, topicState mirrorconfig
 		s.Reason = result.err.Error()
 	case topicState == mirrorconfig.Fenced:
 		s.State = mirrorstatus.Fenced
-		s.SourceEnd = -1 // unknown
+		s.SourceEnd = -1
 	case topicState == mirrorconfig.Drill:
 		s.State = mirrorstatus.Drill
 	case topicState.IsOrdinary():

@@ -12,11 +12,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// A mirror copies topics from another cluster, the source. In a drill, a mirror's topic takes writes for a test, and copies
-// nothing. The lag behind the source is usually known from the fetch responses, but there are none in a drill. So the
-// partition's leader polls the source for its offsets.
+// In a drill, a topic copies nothing. The lag behind the source is usually known from the fetch responses, but there are none
+// in a drill. So the partition's leader polls the source for its offsets.
 
-// drillLag is the lag of a partition in a drill.
 type drillLag struct {
 	sourceStart, sourceEnd int64
 	completeAt             time.Time // when the partition last had all records of the source
@@ -38,7 +36,7 @@ func newDrillLag(last mirrorstatus.Partition, now time.Time) *drillLag {
 // which the copied records end here.
 func (d *drillLag) update(theirs source.Log, copied int64, at time.Time) {
 	if theirs.Err != nil {
-		d.sourceEnd = -1 // unknown
+		d.sourceEnd = -1
 		d.complete = false
 		d.problem = theirs.Err.Error()
 		return

@@ -14,9 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// A mirror copies topics from another cluster, the source. With "gracchus mirror follow", topics that already exist in this
-// cluster become such copies, for example to reverse the direction after a fail-over. A partition has diverged if it has records
-// that the source lacks. This file has the reports that the command asks the brokers for. Making a report changes nothing.
+// With "gracchus mirror follow", topics that already exist in this cluster become copies, for example to reverse the direction
+// after a fail-over. This file has the reports that the command asks the brokers for. Making a report changes nothing.
 
 // Candidates reports which existing topics of this cluster can begin to follow a mirror. Only the controller's broker lists
 // topics. Any other broker only checks that it can reach the source.
@@ -56,10 +55,10 @@ func (m *Manager) Candidates(ctx context.Context, mirror string) mirrorstatus.Ca
 	all := map[string]mirrorstatus.Candidate{}
 	starts := client.Starts(ctx, metadata) // the log start offsets
 	for name, settings := range client.Settings(ctx, slices.Collect(maps.Keys(metadata.Topics))) {
-		if acls.Fences(name) { // "mirror promote --fence" has closed the source's topic for producers with an ACL
+		if acls.Fences(name) { // after "mirror promote --fence"
 			settings.State = mirrorconfig.Fenced
 		}
-		if !settings.Relay { // the source's relay topics, which pass their records on to other topics, are no candidates
+		if !settings.Relay { // the source's relay topics are no candidates
 			original := compare.Original{Topic: metadata.Topics[name], Settings: settings}
 			all[name] = compare.Candidate(original, localTopics[name], starts[name])
 		}
@@ -67,9 +66,9 @@ func (m *Manager) Candidates(ctx context.Context, mirror string) mirrorstatus.Ca
 	return mirrorstatus.Candidates{Topics: all}
 }
 
-// Forks reports on this broker's replicas of the partitions that the topic settings list as diverged. For a partition that
-// this broker leads, it searches the fork: the offset from which the log differs from the source's. The log cleaner is paused
-// for diverged partitions, so compaction does not change the result.
+// Forks reports on this broker's replicas of the partitions that the topic settings list as diverged. For a partition that this
+// broker leads, it searches the fork. The log cleaner is paused for diverged partitions, so compaction does not change the
+// result.
 func (m *Manager) Forks(ctx context.Context, mirror string) []mirrorstatus.Fork {
 	all := []mirrorstatus.Fork{}
 	running := m.active(mirror)

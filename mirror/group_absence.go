@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 )
 
-// A mirror copies topics from another cluster, the source, and a groupSync copies the offsets of the source's groups. These copied
-// offsets do not expire here until the mirror "forgets" them. This file does that for the groups that the source no longer has.
+// Copied offsets do not expire here until the mirror "forgets" them. This file does that for the groups that the source no longer
+// has.
 
 // absenceTime is how long a group must be missing from the source's list before its offsets may expire here. A group can be
 // missing for a while because the source is starting, or because the mirror's user lacks a permission.
@@ -35,7 +35,6 @@ func (s *groupSync) forgetAbsent(ctx context.Context, listed []source.Group) (er
 		}
 		absent[g.name] = cmp.Or(s.absent[g.name], now)
 		if now.Sub(absent[g.name]) >= absenceTime {
-			// forget takes two filters: the topics whose offsets it forgets, and the mirrors whose copied group settings it deletes.
 			noMirror := func(string) bool { return false }
 			forgetErr := g.forget(ctx, isStillCopied, noMirror)
 			if err == nil {

@@ -10,16 +10,14 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// A mirror copies topics and groups from a source cluster to this one ("here"), in periodic rounds. This file decides which of a
-// group's offsets at the source are committed here.
+// This file decides which of a group's offsets at the source are committed here.
 //
-// The group's consumers may have moved to this cluster, and their offsets must then not be set back. So the coordinator stores the
-// source's offset of the last round, its "copy". A round normally commits only if the source's offset has changed since.
-// For example, the copy is 100 and the group is at 120 here. While the source stays at 100, nothing is committed. If an
-// operator resets the source to 50, then 50 is committed here.
+// The group's consumers may have moved to this cluster, and their offsets must then not be set back. So a round normally commits
+// only if the source's offset differs from the copied offset. For example, the copied offset is 100 and the group is at 120 here.
+// While the source stays at 100, nothing is committed. If an operator resets the source to 50, then 50 is committed here.
 //
-// That holds for a copy in the normal state, CopyCurrent. In any other state, such as CopyDue, the source's offset has yet to
-// replace the offset here, whether it has changed or not.
+// That holds for a copied offset in the normal state, CopyCurrent. In any other state, such as CopyDue, the source's offset has
+// yet to replace the offset here, whether it has changed or not.
 
 // copiedTopicChanges returns what to store and commit in the topics that follow the source. reports describes their logs here.
 // It also sets two fields of the group's status:
@@ -59,8 +57,8 @@ func (g *groupJob) copiedTopicChanges(offsetsHere offsets, reports leaderReports
 	return changes
 }
 
-// stateWithoutCommit returns the state for a copy that is stored but not committed. The state says whether a later round makes up
-// for the commit (CopyDue) or not (CopyCurrent). Normally it must not, because that could set the group back.
+// stateWithoutCommit returns the state for a copied offset that is stored but not committed. The state says whether a later round
+// makes up for the commit (CopyDue) or not (CopyCurrent). Normally it must not, because that could set the group back.
 func (g *groupJob) stateWithoutCommit() group.CopyState {
 	if g.MembersHere && g.inDrill {
 		return group.CopyDue // the members only test this cluster, so the source's offset must later replace theirs
@@ -80,8 +78,8 @@ func (g *groupJob) hasConsumedOnlyHere(offsetsHere offsets, reports leaderReport
 	return false
 }
 
-// targetOffset returns the offset to copy. That is the source's offset, or the stored copy if a queue (share group) has lost
-// its start offset at the source.
+// targetOffset returns the offset to copy. That is the source's offset, or the copied offset if a queue has lost its start
+// offset at the source.
 func (g *groupJob) targetOffset(tp protocol.TopicPartition) source.Offset {
 	atSource := g.sourceOffsets[tp]
 	if stored, hasCopy := g.copies[tp]; hasCopy && atSource.Offset < 0 {
@@ -90,9 +88,9 @@ func (g *groupJob) targetOffset(tp protocol.TopicPartition) source.Offset {
 	return atSource
 }
 
-// compareOffsets returns a partition's new copy, and whether it should replace the offset here. The new copy is normally the
+// compareOffsets returns a partition's new copied offset, and whether it should replace the offset here. That is normally the
 // target, limited to the end of the log here. One of three rules decides about the commit:
-//   - RaiseOffset commits if the new copy is higher than the offset here.
+//   - RaiseOffset commits if the new copied offset is higher than the offset here.
 //   - ReplaceOffset commits if it differs from the offset here, even if it is lower.
 //   - FollowOffset commits if it has changed since the last round. As an exception, a rise at the source does not set back a
 //     group that may have got further here unnoticed.
@@ -106,7 +104,8 @@ func (g *groupJob) compareOffsets(
 	mayHaveMovedHere := !g.MembersAtSource && !g.topics.predatesMirror(tp.Topic)
 	switch {
 	case g.isQueueAtSource && here.Offset <= report.Start:
-		// The queue may be at the log start because its topic was deleted and copied again. The stored copy then says nothing.
+		// The queue may be at the log start because its topic was deleted and copied again. The copied offset then says
+		// nothing.
 		return compare.RaiseOffset(target, here, report.End)
 	case g.internalTopicFollows():
 		// The internal topics of this streams group are copied from the source, and only the source's offset matches their contents.

@@ -15,11 +15,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// groupJob copies one group from a mirror's source cluster to this cluster ("here"), in one periodic round. The group is a consumer
-// group, a streams group or a queue (share group). The offsets of a queue are its start offsets.
-//
-// The job compares each offset at the source with the one here, to decide whether to commit it. Either way, the coordinator here
-// stores the source's offset for the next round. g.copies has the offsets that earlier rounds have stored.
+// groupJob copies one consumer group, streams group or queue in one round. It compares each offset at the source with the one here,
+// to decide whether to commit it. Either way, the coordinator here stores the source's offset for the next round. g.copies has the
+// offsets that earlier rounds have stored.
 type groupJob struct {
 	mirrorstatus.Group // the report that the round fills in; has the exported fields, such as Error, Behind and MembersHere
 	localGroup         // reads and changes the group here; its field local has the group's status in this cluster
@@ -28,7 +26,7 @@ type groupJob struct {
 	sourceSettings    source.Settings // of a queue or a streams group
 	isUnlisted        bool            // the source does not list the group, but has settings under its name
 	comparedLastRound bool            // this broker compared all the group's offsets in the previous round
-	inDrill           bool            // one of the group's topics is in a drill: it takes writes that will be undone
+	inDrill           bool            // one of the group's topics is in a drill
 
 	isStreamsGroup bool  // at the source
 	topologyErr    error // why the topics of a streams group (StreamsTopics) are unknown
@@ -63,7 +61,7 @@ func (g *groupJob) copyOffsetsAndSettings(ctx context.Context, reports leaderRep
 	switch {
 	case g.topologyErr != nil:
 		return fmt.Errorf("its topics are unknown: %w", g.topologyErr)
-	case !g.hasAnythingToCopy(): // for example, all its topics have stopped following the source
+	case !g.hasAnythingToCopy():
 		return nil
 	case g.isStreamsGroup:
 		return g.followStreamsSettings(ctx)
@@ -99,7 +97,6 @@ func (g *groupJob) copyOffsets(
 	return comparedNow || comparedEarlier, err
 }
 
-// sourceTopics returns the topics in which the group has offsets at the source.
 func (g *groupJob) sourceTopics() (topics []string) {
 	for tp := range g.sourceOffsets {
 		topics = append(topics, tp.Topic)

@@ -12,14 +12,12 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A drill is a rehearsal of a failover: mirrored topics take writes in this cluster ("here"), and groups commit offsets in them.
-// This file undoes those commits afterwards. It does not ask the source cluster. It uses the "copies" that the coordinator has stored:
-// for each partition, the offset that was last read from the source, or -1 if the source had none. A queue is a share group.
+// This file undoes the commits that groups have made during a drill. It uses the copied offsets, and does not ask the source.
 
 var errMembersInDrill = errors.New("it has members here; stop them")
 
-// endDrill resets the group's offsets in these topics to their copies, and deletes the offsets that have no copy. A queue also
-// gets the source's settings back.
+// endDrill resets the group's offsets in these topics to the copied offsets, and deletes those for which there is none. A queue
+// also gets the source's settings back.
 func (g *localGroup) endDrill(ctx context.Context, topics []string) error {
 	switch {
 	case g.local.hasMembers:
@@ -27,7 +25,7 @@ func (g *localGroup) endDrill(ctx context.Context, topics []string) error {
 	case g.hasOtherType(): // it is a queue in only one of the two clusters
 		return errOtherType
 	}
-	ends := logEnds{} // for each partition, the offset at which the records from the source end
+	ends := logEnds{}
 	for _, topic := range topics {
 		maps.Copy(ends, g.topics.copiedEnds(topic))
 	}
@@ -57,7 +55,8 @@ func (g *localGroup) endDrill(ctx context.Context, topics []string) error {
 		case !isAtTarget || mustReset[tp]:
 			changes = append(changes, g.storeAndCommit(tp, target))
 		case hasCopy:
-			// The offset here is right. Only the copy changes: it is limited to the end, and no longer marked as in a drill.
+			// The offset here is right. Only the copied offset changes: it is limited to the end, and no longer marked as in a
+			// drill.
 			changes = append(changes, g.storeOnly(tp, target, group.CopyCurrent))
 		}
 	}

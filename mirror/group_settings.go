@@ -10,9 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// This file copies the settings of queues (share groups) and streams groups from a mirror's source cluster. A localGroup is a
-// group in this cluster. A groupJob embeds a localGroup, and adds what was read about that group at the source.
-
 // settingsAreDenied reports whether the source refuses to show the group's settings. That deserves only a warning, because the
 // offsets can be copied without that permission.
 func (g *groupJob) settingsAreDenied() bool {

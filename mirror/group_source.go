@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// This file reads the groups of a mirror's source cluster, and makes a job for each one that this broker has to copy. A queue is a
-// share group. Its offsets are the start offsets of its partitions, and only they show which topics it reads.
+// This file reads the groups of a mirror's source cluster, and makes a job for each one that this broker has to copy. The offsets
+// of a queue are the start offsets of its partitions, and only they show which topics it reads.
 
 // deniedPause is how long the mirror waits before it repeats an optional request that the source has denied. The source logs
 // each denial.
@@ -50,7 +50,7 @@ func (s *groupSync) list(ctx context.Context, m *mirrorconfig.Mirror, r *mirrors
 // source. The job of a queue also has the queue's settings there.
 func (s *groupSync) readSource(ctx context.Context, sourceGroups []source.Group) (jobs []*groupJob) {
 	var nonQueues, allQueues []string
-	var listedQueues []string // allQueues without the unlisted names, which have no start offsets
+	var listedQueues []string
 	for _, g := range sourceGroups {
 		stored, err := s.cfg.Groups.Copied(g.Name) // what the coordinator here knows of the group
 		if err != nil {                            // this broker is not the group's coordinator, or is still loading it

@@ -14,19 +14,16 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// For each partition of a mirrored group, the coordinator stores a "copy": the offset that was last read from the source cluster,
-// or -1 if the source had none. This file updates the copies when their topic changes its state. It sends no request to the source.
+// This file updates the copied offsets when their topic changes its state. It sends no request to the source.
 //
-// A topic takes writes here for good once it is "promoted", or on trial in a "drill", whose writes and commits are undone afterwards.
-//
-//	the topic                 the copy's state  its meaning
-//	is promoted               CopyReleased      the group's offset may expire, which copies otherwise prevent
-//	is in a drill             CopyInDrill       the group's offset may change, and is reset to the copy afterwards
+//	the topic                 CopyState         its meaning
+//	is promoted               CopyReleased      the group's offset may expire, which a copied offset otherwise prevents
+//	is in a drill             CopyInDrill       the group's offset may change, and is reset to the copied offset afterwards
 //	follows the source again  CopyDue           the source's offset has yet to replace the group's
 
-// applyTopicStates resets the groups to their copies in the topics whose drill is ending. It also lets the offsets in promoted topics
-// expire from now on. It runs at the start of each periodic round of the mirror, and when a command ends a drill.
-// It lists in r.Restored the partitions of __consumer_offsets in which it has succeeded for all groups.
+// applyTopicStates resets the groups to their copied offsets in the topics whose drill is ending. It also lets the offsets in
+// promoted topics expire from now on. It runs at the start of each periodic round of the mirror, and when a command ends a drill. It
+// lists in r.Restored the partitions of __consumer_offsets in which it has succeeded for all groups.
 func (s *groupSync) applyTopicStates(ctx context.Context, r *mirrorstatus.Round) {
 	s.topics = &groupTopics{cfg: s.cfg, mirror: s.client.Mirror}
 	s.groupsWithCopies = nil
@@ -60,8 +57,8 @@ func (s *groupSync) applyTopicStates(ctx context.Context, r *mirrorstatus.Round)
 	r.RestoreError = errorText(err)
 }
 
-// loadGroupsWithCopies returns the groups that have copies, by their partition of __consumer_offsets. It also calls topics.load for
-// the groups' topics. If a group cannot be read, it returns an error and leaves out that group's whole partition.
+// loadGroupsWithCopies returns the groups that have copied offsets, by their partition of __consumer_offsets. It also calls
+// topics.load for the groups' topics. If a group cannot be read, it returns an error and leaves out that group's whole partition.
 func (c *Config) loadGroupsWithCopies(ctx context.Context, topics *groupTopics) (map[int32][]*localGroup, error) {
 	groups := map[int32][]*localGroup{}
 	var lastReadErr error
@@ -86,14 +83,15 @@ func (c *Config) loadGroupsWithCopies(ctx context.Context, topics *groupTopics) 
 	return groups, lastReadErr
 }
 
-// updateCopiesAndEndDrill gives each copy of the group the state that its topic's state requires. It then resets the group's offsets
-// in the topics whose drill is ending. If the mirror no longer matches the group's name, it deletes the copies instead.
+// updateCopiesAndEndDrill gives each copied offset of the group the state that its topic's state requires. It then resets the
+// group's offsets in the topics whose drill is ending. If the mirror no longer matches the group's name, it deletes the copied
+// offsets instead.
 func (g *localGroup) updateCopiesAndEndDrill(ctx context.Context, m *mirrorconfig.Mirror) error {
 	if !m.Groups.Matches(g.name) {
 		return g.forget(ctx, g.topics.isInMirror, func(mirror string) bool { return mirror == m.Name })
 	}
 	isQueue, isKnownToMirror := g.typeFromCopies(m.Name)
-	g.isQueueAtSource = isQueue // endDrill needs the type, because the offsets of a queue (share group) are stored apart
+	g.isQueueAtSource = isQueue
 	var changes []group.CopyChange
 	for tp, old := range g.copies {
 		if !g.topics.isInMirror(tp.Topic) {
@@ -115,19 +113,19 @@ func (g *localGroup) updateCopiesAndEndDrill(ctx context.Context, m *mirrorconfi
 	return g.endDrill(ctx, ending)
 }
 
-// copyStateFor returns the state that a copy needs in a topic with this state.
+// copyStateFor returns the state that a copied offset needs in a topic with this state.
 func copyStateFor(topic mirrorconfig.State, old group.CopyState) group.CopyState {
 	isIndependent := !topic.IsCopy() // of the source, as after a promotion
 	switch {
 	case isIndependent:
-		return group.CopyReleased // the copy no longer keeps the group's offset from expiring
-	case topic == mirrorconfig.DrillEnding: // endDrill changes the copy's state together with the offset
+		return group.CopyReleased
+	case topic == mirrorconfig.DrillEnding: // endDrill changes the state together with the offset
 		return old
 	case topic.InDrill():
-		return group.CopyInDrill // the group's offset may change, while the copy stays
+		return group.CopyInDrill
 	case old == group.CopyReleased, old == group.CopyInDrill:
 		// The topic follows the source again. Meanwhile the group may have read records that the source lacks.
-		return group.CopyDue // the source's offset has yet to replace the group's
+		return group.CopyDue
 	}
 	return old
 }
@@ -142,8 +140,8 @@ func (g *localGroup) typeFromCopies(mirror string) (isQueue, found bool) {
 		if !g.topics.isInMirror(tp.Topic) {
 			continue
 		}
-		// Each copy records the group's type. A copy with the offset -1 may be left over from an earlier group of the same name
-		// and another type, so such a copy counts only if nothing else was found.
+		// Each copied offset records the group's type. One with the value -1 may be left over from an earlier group of the same
+		// name and another type, so it counts only if nothing else was found.
 		if c.Offset >= 0 || !found {
 			isQueue, found = c.Queue, true
 		}

@@ -5,10 +5,9 @@ import (
 	"time"
 )
 
-// A mirror copies topics from another cluster. It also copies the offsets and settings of that cluster's groups, and stores
-// them in the groups of this cluster. This file deletes those offsets and settings after their mirror is deleted.
+// This file deletes the copied offsets and settings of groups after their mirror is deleted.
 
-// Start starts sweep. That is the only background work that also runs on a broker without a mirror.
+// Start starts sweep, the only background work that also runs on a broker without a mirror.
 func (m *Manager) Start() { m.spawn(m.sweep) }
 
 // sweep runs forgetDeletedMirrors whenever a mirror is deleted. It also runs it at the interval of the offset retention check,

@@ -10,14 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A mirror copies topics, and the offsets of groups, from another cluster, the source. Whether and how it copies an offset
-// depends on the state of the offset's topic. This file looks up those states. It uses these terms:
-//
-//   - A topic is in the state Following while it gets the source's records.
-//   - A drill is a test of a fail-over. The topic then takes writes here, after the copied records.
-//   - The copy of a partition stops if it is diverged (it has records that the source lacks), or stale (it is compacted, and
-//     has missed tombstones or transaction markers).
-
 // logEnds has, for each partition, the offset at which the records copied from the source end.
 type logEnds map[protocol.TopicPartition]int64
 
@@ -29,16 +21,14 @@ type groupTopics struct {
 	byName map[string]groupTopic
 }
 
-// groupTopic has the mirror settings of one topic.
 type groupTopic struct {
 	mirror         string // the mirror that the topic belongs to, or ""
 	state          mirrorconfig.State
 	ends           []int64          // by partition: where the copied records end
 	stopped        map[int32]string // the partitions that are diverged or stale
-	predatesMirror bool             // the topic existed here before it joined the mirror
+	predatesMirror bool
 }
 
-// load reads the topics that it has not read yet.
 func (t *groupTopics) load(ctx context.Context, names []string) error {
 	if t.byName == nil {
 		t.byName = map[string]groupTopic{}
@@ -78,7 +68,6 @@ func (t *groupTopics) state(topic string) mirrorconfig.State {
 
 func (t *groupTopics) isInMirror(topic string) bool { return t.state(topic) != mirrorconfig.NoState }
 
-// inState returns the names of the topics that are in the given state, without duplicates.
 func (t *groupTopics) inState(state mirrorconfig.State, names []string) []string {
 	return slices.DeleteFunc(lists.Distinct(names), func(name string) bool { return t.state(name) != state })
 }
@@ -93,7 +82,6 @@ func (t *groupTopics) copiedEnds(topic string) logEnds {
 	return ends
 }
 
-// predatesMirror reports whether a topic existed here before it joined the mirror. Its groups may have offsets from that time.
 func (t *groupTopics) predatesMirror(topic string) bool { return t.byName[topic].predatesMirror }
 
 func (t *groupTopics) isDivergedOrStale(tp protocol.TopicPartition) bool {

@@ -14,8 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// A mirror copies topics from a source cluster to this one ("here"). This file has the periodic round in which it also copies
-// the source's groups. A round calls beginRound and finishRound. The other functions here are steps of finishRound.
+// This file has the part of a round that copies the source's groups. A round calls beginRound and finishRound. The other functions
+// here are steps of finishRound.
 //
 // A "job" (groupJob) copies one group in one round. The mirror keeps the copied offsets from expiring while the source has the group.
 
@@ -24,8 +24,8 @@ const parallelCommits = 64
 
 type offsets = map[protocol.TopicPartition]source.Offset
 
-// groupSync copies the offsets and settings of the source's groups and queues (share groups), once in each round. Each broker
-// copies only the groups that it coordinates. It therefore sends no commit requests to other brokers, and needs no ACLs for that.
+// groupSync copies the offsets and settings of the source's groups and queues, once in each round. Each broker copies only the
+// groups that it coordinates. It therefore sends no commit requests to other brokers, and needs no ACLs for that.
 type groupSync struct {
 	cfg              *Config
 	client           *source.Client
@@ -43,7 +43,7 @@ type groupSync struct {
 func (s *groupSync) beginRound(ctx context.Context, r *mirrorstatus.Round) {
 	s.comparedLastRound = s.comparedThisRound
 	s.comparedThisRound = map[string]bool{}
-	// This sets s.topics and s.groupsWithCopies. At the end of a drill (a rehearsed failover), it also resets the groups' offsets.
+	// This sets s.topics and s.groupsWithCopies. At the end of a drill, it also resets the groups' offsets.
 	s.applyTopicStates(ctx, r)
 }
 
@@ -132,7 +132,7 @@ func (s *groupSync) runJobs(ctx context.Context, jobs []*groupJob, reports leade
 		// g.Behind lists the topics whose offsets had to wait, because the records up to them have not arrived here yet.
 		s.comparedThisRound[g.Name] = g.Error == "" && len(g.Behind) == 0
 		if g.Error != "" || g.hasAnythingToCopy() {
-			r.Groups = append(r.Groups, g.Group) // the job's embedded status report
+			r.Groups = append(r.Groups, g.Group)
 		}
 	}
 }

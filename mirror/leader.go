@@ -11,15 +11,14 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// leader is this broker's work for one partition of a mirror, during one leadership. A mirror copies topics from another
-// cluster, the source. A topic takes writes here for good after a "promotion", or on trial in a "drill", whose records are
-// truncated afterwards. The leader's job depends on the topic's mirrorconfig.State:
+// leader is this broker's work for one partition of a mirror, during one leadership. The leader's job depends on the topic's
+// mirrorconfig.State:
 //
 //	state                    job
 //	Following                copy the source's records
 //	Stopping, then Promoted  end the copy, for a promotion
 //	DrillStarting, Drill     end the copy, for a drill
-//	Fenced                   end the copy; the topic refuses producers, because another cluster takes over
+//	Fenced                   end the copy
 //	Discarding, DrillEnding  truncate the records that the source lacks; the next state is Following
 //
 // The states of package mirrorstatus are different: they are what a leader reports about its partition.
@@ -38,7 +37,7 @@ type leader struct {
 // the copy or to truncate, it cannot copy again, or end a second copy. state is the topic's current state.
 func (l *leader) isObsolete(state mirrorconfig.State) bool {
 	if l.truncation != nil { // this leader serves only the truncation
-		return !state.IsDiscarding() // neither Discarding nor DrillEnding
+		return !state.IsDiscarding()
 	}
 	if l.ending == nil { // it has not begun to end the copy, so it can still take on any job
 		return false
@@ -72,7 +71,6 @@ func (l *leader) stopFetching() {
 	}
 }
 
-// close stops all work of the leader.
 func (l *leader) close() {
 	l.stopFetching()
 	if l.ending != nil {
@@ -100,7 +98,7 @@ func (l *leader) copyReport() mirrorstatus.Partition {
 		return mirrorstatus.Partition{
 			State:     mirrorstatus.Retrying,
 			Reason:    "the mirror is not defined; run gracchus mirror create",
-			SourceEnd: -1, // unknown
+			SourceEnd: -1,
 		}
 	}
 	return l.partitionCopy.Report()
@@ -118,7 +116,7 @@ func (l *leader) report() (s mirrorstatus.Partition, mirror string) {
 	p := l.leadership.Partition()
 	// Read the epoch before the offsets, so that a report from before a truncation has the old epoch.
 	_, s.LeaderEpoch = p.Leader()
-	s.Copied = l.leadership.MirroredEnd() // the offset at which the copied records end
+	s.Copied = l.leadership.MirroredEnd()
 	switch state := mirrorconfig.State(cfg.MirrorState); {
 	case state.IsDiscarding():
 		l.truncation.describe(&s, log) // accepts a nil receiver, like l.ending.describe

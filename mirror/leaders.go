@@ -68,7 +68,6 @@ func (m *Manager) addLeader(tp protocol.TopicPartition, leadership replica.Leade
 	return l
 }
 
-// removeLeader ends the work for a partition, if there is any.
 func (m *Manager) removeLeader(tp protocol.TopicPartition) {
 	l := m.leaders[tp.Topic][tp.Partition]
 	if l == nil {

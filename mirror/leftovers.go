@@ -12,10 +12,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// A mirror copies topics from another cluster. If a copied topic is deleted here, the mirror creates it again with the same topic
-// id. The share coordinators store the positions of queues (share groups) by topic id, and delete those of deleted topics only
-// periodically. Such a leftover position would make a queue skip records of the new copy. The mirror therefore checks for
-// leftovers before it creates a topic.
+// If a copied topic is deleted here, the mirror creates it again with the same topic id. The share coordinators store the
+// positions of queues by topic id, and delete those of deleted topics only periodically. Such a leftover position would make a
+// queue skip records of the new copy. The mirror therefore checks for leftovers before it creates a topic.
 
 // Leftovers responds to the request that topicsWithPositions sends. It begins to delete the queue positions of deleted topics at
 // this broker's share coordinator. It reports all topics that still have positions there, deleted or not, and which partitions of
@@ -43,7 +42,7 @@ func (c *Config) topicsWithPositions(ctx context.Context) (map[string]bool, erro
 	defer cancel()
 	// The share coordinators are the leaders of that topic's partitions. AskBrokers gets their reports with DescribeConfigs, as the
 	// value of a special configuration.
-	const wholeBroker = ""                    // the name of the resource that is described
+	const wholeBroker = ""
 	resourcesByBroker := map[int32][]string{} // the names of the resources to ask for, by broker
 	for _, p := range stateTopic.Partitions {
 		resourcesByBroker[p.Leader] = []string{wholeBroker}

@@ -14,15 +14,10 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A mirror copies the offsets of groups from another cluster, the source, to this cluster ("here"). It does so in periodic rounds.
-// For each partition of a group, the coordinator here stores two things: the group's ordinary offset, and a "copy" (group.Copy).
-// The copy is the source's offset as it was in the last round. It has a state (group.CopyState), which says, for example, whether
-// the source's offset has yet to be committed here.
-
 // queueTimeout limits how long an unavailable share coordinator can delay a round.
 const queueTimeout = 5 * time.Second
 
-// localGroup reads and changes the offsets of a group or queue (share group) in this cluster. It also writes the group's copies.
+// localGroup reads and changes the offsets of a group or queue in this cluster. It also writes the group's copied offsets.
 type localGroup struct {
 	cfg             *Config
 	topics          *groupTopics
@@ -37,7 +32,7 @@ type localGroup struct {
 
 // localStatus describes a group as the clients of this cluster see it.
 type localStatus struct {
-	exists     bool // false if the group has only copies
+	exists     bool // false if the group has only copied offsets
 	isQueue    bool
 	hasMembers bool
 	hadMembers bool     // it has members now, or had some earlier; false for a queue
@@ -69,7 +64,7 @@ func (g *localGroup) hasOtherType() bool {
 	return g.local.exists && g.local.isQueue != g.isQueueAtSource
 }
 
-// topicsHere returns the topics in which the group has offsets or copies here.
+// topicsHere returns the topics in which the group has offsets or copied offsets here.
 func (g *localGroup) topicsHere() []string {
 	topics := slices.Clone(g.local.topics)
 	for tp := range g.copies {
@@ -83,7 +78,7 @@ func (g *localGroup) offsetsHere(ctx context.Context) (offsets, error) {
 	if g.isQueueAtSource {
 		return g.startOffsets(ctx)
 	}
-	committed, err := g.cfg.Groups.FetchAllOffsets(nil, g.name) // nil: append to a new slice
+	committed, err := g.cfg.Groups.FetchAllOffsets(nil, g.name)
 	here := offsets{}
 	for _, o := range committed {
 		here[o.TopicPartition] = source.Offset{Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata}
@@ -121,15 +116,15 @@ func offsetOf(all offsets, tp protocol.TopicPartition) source.Offset {
 	return compare.NoOffset
 }
 
-// noSourceOffset is stored as the copy if the source has no offset in the partition. It differs from compare.NoOffset only in its
-// LeaderEpoch, which is −1 (Kafka's "no epoch") instead of 0.
+// noSourceOffset is stored as the copied offset if the source has no offset in the partition. It differs from compare.NoOffset
+// only in its LeaderEpoch, which is −1 (Kafka's "no epoch") instead of 0.
 var noSourceOffset = source.Offset{Offset: -1, LeaderEpoch: -1}
 
 func sourceOffsetOf(c group.Copy) source.Offset {
 	return source.Offset{Offset: c.Offset, LeaderEpoch: c.LeaderEpoch, Metadata: c.Metadata}
 }
 
-// storeOnly returns a change that stores value as the partition's copy. The group's offset here stays as it is.
+// storeOnly returns a change that stores value as the partition's copied offset. The group's offset here stays as it is.
 func (g *localGroup) storeOnly(tp protocol.TopicPartition, value source.Offset, state group.CopyState) group.CopyChange {
 	next := group.Copy{
 		Offset:      value.Offset,
@@ -141,15 +136,16 @@ func (g *localGroup) storeOnly(tp protocol.TopicPartition, value source.Offset, 
 	return group.CopyChange{TopicPartition: tp, Copy: next, Action: group.RememberCopy}
 }
 
-// storeAndCommit returns a change that stores value as the partition's copy, and also makes it the group's offset here.
+// storeAndCommit returns a change that stores value as the partition's copied offset, and also makes it the group's offset
+// here.
 func (g *localGroup) storeAndCommit(tp protocol.TopicPartition, value source.Offset) group.CopyChange {
 	change := g.storeOnly(tp, value, group.CopyCurrent)
 	change.Action = group.CommitCopy
 	return change
 }
 
-// write stores the changes, except those that neither commit an offset nor alter the copy. The error wraps kerr.NonEmptyGroup
-// if a change commits an offset while the group has members.
+// write stores the changes, except those that neither commit an offset nor alter the copied offset. The error wraps
+// kerr.NonEmptyGroup if a change commits an offset while the group has members.
 func (g *localGroup) write(ctx context.Context, changes []group.CopyChange) error {
 	changes = slices.DeleteFunc(slices.Clone(changes), func(c group.CopyChange) bool {
 		old, known := g.copies[c.TopicPartition]
@@ -164,12 +160,12 @@ func (g *localGroup) write(ctx context.Context, changes []group.CopyChange) erro
 	return nil
 }
 
-// writeQueue stores the changes of a queue. A queue's start offsets and its copies are in different logs, and cannot be written
-// atomically. So writeQueue takes three steps:
+// writeQueue stores the changes of a queue. A queue's start offsets and its copied offsets are in different logs, and cannot be
+// written atomically. So writeQueue takes three steps:
 //
-//  1. It stores the copies in the state CopyDue, which means that they have yet to be applied.
+//  1. It stores the copied offsets in the state CopyDue, which means that they have yet to be applied.
 //  2. It sets the start offsets.
-//  3. It stores the copies in their final state.
+//  3. It stores the copied offsets in their final state.
 //
 // After a crash in between, the next round finds CopyDue and tries again.
 func (g *localGroup) writeQueue(ctx context.Context, changes []group.CopyChange) error {
@@ -182,7 +178,7 @@ func (g *localGroup) writeQueue(ctx context.Context, changes []group.CopyChange)
 			first = append(first, c)
 			continue
 		}
-		c.Action = group.RememberCopy // WriteCopies only stores the copy, and alterStartOffsets applies it
+		c.Action = group.RememberCopy // WriteCopies only stores the copied offset, and alterStartOffsets applies it
 		due := c
 		due.State = group.CopyDue
 		first = append(first, due)
@@ -224,8 +220,8 @@ func (g *localGroup) alterStartOffsets(ctx context.Context, changes []group.Copy
 	return nil
 }
 
-// forget deletes the group's copies in the topics that selectsTopic selects. It also deletes the settings that were copied by
-// the mirrors that selectsMirror selects. It goes on after an error, and returns the first.
+// forget deletes the group's copied offsets in the topics that selectsTopic selects. It also deletes the settings that were
+// copied by the mirrors that selectsMirror selects. It goes on after an error, and returns the first.
 func (g *localGroup) forget(ctx context.Context, selectsTopic, selectsMirror func(name string) bool) error {
 	var changes []group.CopyChange
 	for tp := range g.copies {
@@ -236,7 +232,7 @@ func (g *localGroup) forget(ctx context.Context, selectsTopic, selectsMirror fun
 	err := g.cfg.Groups.WriteCopies(ctx, g.name, changes)
 	for mirror := range g.copiedSettings {
 		if selectsMirror(mirror) {
-			writeErr := g.cfg.Groups.WriteCopiedSettings(ctx, g.name, mirror, nil) // nil deletes them
+			writeErr := g.cfg.Groups.WriteCopiedSettings(ctx, g.name, mirror, nil)
 			if err == nil {
 				err = writeErr
 			}

@@ -29,8 +29,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// A mirror copies topics from another cluster, the "source". This file starts and stops this broker's work for each mirror.
-
 // Config has the parts of a broker that mirrors need.
 type Config struct {
 	BrokerID    int32
@@ -53,8 +51,8 @@ type Config struct {
 	ShareState *state.Coordinator
 	Logger     *slog.Logger
 
-	ACLs         *acls.Store   // nil without an authorizer
-	Queues       *group.Shares // the share groups
+	ACLs         *acls.Store // nil without an authorizer
+	Queues       *group.Shares
 	GroupConfigs *dynconfig.GroupConfigs
 	// CreateInternalTopic creates the topic of a coordinator, unless it exists.
 	CreateInternalTopic func(ctx context.Context, topic string) error
@@ -85,10 +83,10 @@ type Manager struct {
 
 // activeMirror has this broker's work for one mirror.
 type activeMirror struct {
-	clusterID string         // of the source
-	copier    *copier.Copier // copies the records
-	task      *task          // copies topics, ACLs and groups, in periodic rounds
-	promoter  *promoter      // completes a topic's change of state when all its leaders are ready
+	clusterID string
+	copier    *copier.Copier
+	task      *task     // copies topics, ACLs and groups, in periodic rounds
+	promoter  *promoter // completes a topic's change of state when all its leaders are ready
 	cancel    context.CancelFunc
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// WriteMetrics writes the metrics of the mirrors, and of their partitions that this broker leads. It leaves out two kinds of
-// partitions, which copy nothing: promoted ones, which take writes from producers, and fenced ones, which refuse writes.
+// WriteMetrics writes the metrics of the mirrors, and of their partitions that this broker leads. It leaves out promoted and
+// fenced partitions, which copy nothing.
 func (m *Manager) WriteMetrics(w *metrics.Writer) {
 	m.writeProblems(w)
 	m.writeCopies(w)
@@ -69,7 +69,7 @@ func (m *Manager) writeCopies(w *metrics.Writer) {
 	}
 }
 
-// writeProblems writes the number of errors in each mirror's last "round": its periodic comparison with the source cluster.
+// writeProblems writes the number of errors in each mirror's last round.
 func (m *Manager) writeProblems(w *metrics.Writer) {
 	rounds := m.lastRounds()
 	if len(rounds) > 0 {

@@ -18,9 +18,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// A mirror copies topics from another cluster into this one. This file reads what this cluster knows about its mirrors: the
-// settings in ZooKeeper, and the reports of the partitions' leaders on their progress. The settings of a topic say to which
-// mirror it belongs, and in which state it is. The view is this broker's copy of the cluster's metadata.
+// This file reads what this cluster knows about its mirrors: the settings in ZooKeeper, and the reports of the partitions'
+// leaders on their progress. The view is this broker's cache of the cluster's metadata.
 
 // leaderTimeout limits the wait for other brokers' reports, so that a broker that hangs does not block the work on other
 // partitions.
@@ -127,8 +126,8 @@ func (c *Config) stored(ctx context.Context) (s mirrorstatus.Stored, err error) 
 		}
 		if t.Mirror != "" {
 			_, t.LeaderEpochs = idAndEpochs(view, name)
-			t.Stopped = mirrorconfig.Stopped(all[name].Configs) // the partitions whose copy has stopped, with the reasons
-			t.Ends = mirrorconfig.Ends(all[name].Configs)       // the offsets at which the copy has ended
+			t.Stopped = mirrorconfig.Stopped(all[name].Configs)
+			t.Ends = mirrorconfig.Ends(all[name].Configs)
 			s.Topics = append(s.Topics, t)
 		}
 	}

@@ -21,12 +21,11 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// A mirror's topic follows a topic of another cluster, its source: the leaders here copy its records. The topic's settings store
-// its state. Two changes of state need all leaders, so the topic passes through an intermediate state:
+// Two changes of a topic's state need all leaders, so the topic passes through an intermediate state:
 //
-//   - "Stopping": the leaders end their copy. Then the promoter lets the topic take writes. In a "drill", that is only a test.
-//   - "Discarding": the leaders truncate the records that were written here. The promoter only triggers the truncation. The
-//     operator's command waits for it, and then lets the topic follow the source again.
+//   - Stopping or DrillStarting: the leaders end their copy. Then the promoter lets the topic take writes.
+//   - Discarding or DrillEnding: the leaders truncate the records that were written here. The promoter only triggers the
+//     truncation. The operator's command waits for it, and then lets the topic follow the source again.
 
 const (
 	// scanInterval is the time between two scans of all topics in a small cluster. The time grows by another scanInterval for
@@ -214,7 +213,7 @@ func (p *promoter) promote(ctx context.Context, name string, from mirrorconfig.S
 	failures := map[int32]string{}
 	for i, r := range reports {
 		ends[i] = r.Copied
-		failures[r.Partition] = r.Stopped // "diverged" (it differs from the source), "stale" (it may lack tombstones), or ""
+		failures[r.Partition] = r.Stopped
 	}
 	to := mirrorconfig.Promoted
 	message := "promoted a topic; it takes writes, and does not follow the source any more"
@@ -227,7 +226,6 @@ func (p *promoter) promote(ctx context.Context, name string, from mirrorconfig.S
 		asked := before.WithStopped(failures)
 		asked.State = to
 		asked.Ends = text.Join(ends, " ")
-		// Transition checks that the controller may make this change, and returns the settings to store.
 		next, _, err := mirrorconfig.Transition(mirrorconfig.Controller, before, asked)
 		next.WriteTo(values)
 		return err

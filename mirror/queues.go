@@ -15,8 +15,8 @@ import (
 	"github.com/gracchus-mq/gracchus/group"
 )
 
-// This file copies the settings of a queue (share group) from a mirror's source cluster to this cluster ("here"), once in each
-// periodic round. A queue "has moved here" if its workers now use this cluster. The source's settings must then not overwrite its own.
+// This file copies the settings of a queue, once in each round. A queue "has moved here" if its workers now use this cluster. The
+// source's settings must then not overwrite its own.
 
 var (
 	errOtherTopics      = errors.New("it also reads topics outside of the mirror here")
@@ -53,7 +53,7 @@ func (g *groupJob) followQueueSettings(ctx context.Context) error {
 }
 
 // storeAndApplySettings stores the source's values at the coordinator, and gives them to the queue, except for those that
-// settingsToKeep names. During a drill (a rehearsed failover) it only stores them, so that the end of the drill can apply them.
+// settingsToKeep names. During a drill it only stores them, so that the end of the drill can apply them.
 func (g *groupJob) storeAndApplySettings(ctx context.Context) error {
 	if g.sourceSettings.Err != nil {
 		return g.sourceSettings.Err
@@ -82,7 +82,7 @@ func (g *groupJob) settingsToKeep() []string {
 	lastStored := g.copiedSettings[g.topics.mirror] // what the last round has stored; nil at the first one
 	// g.Ahead means that an offset is higher here than at the source, which is a sign that the queue has moved here.
 	switch {
-	case g.MembersHere: // it has moved here
+	case g.MembersHere:
 		return all
 	case g.MembersAtSource: // it still runs at the source
 		return nil

@@ -12,8 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// This file answers the operator's commands about mirrors. A mirror copies topics from another cluster, the source. A round is
-// one periodic comparison of the two clusters. A topic is fenced if it refuses writes because another cluster has taken over.
+// This file answers the operator's commands about mirrors.
 
 // storedTimeout is how long a report waits for ZooKeeper.
 const storedTimeout = 5 * time.Second
@@ -107,9 +106,7 @@ func (m *Manager) Refresh(ctx context.Context, mirror string) mirrorstatus.Round
 	return mirrorstatus.Round{Error: errUnknownMirror.Error()}
 }
 
-// Restore is for the end of a drill, which is a rehearsal of a failover. During the drill, consumers may have committed offsets in
-// this cluster. Restore resets the groups to the offsets that were copied from the source, in the topics whose drill is ending.
-// It does not wait for the source.
+// Restore resets the groups to their copied offsets, in the topics whose drill is ending. It does not wait for the source.
 func (m *Manager) Restore(ctx context.Context, mirror string) mirrorstatus.Round {
 	if active := m.active(mirror); active != nil {
 		return request(ctx, active.task.restoreRequests)
@@ -123,7 +120,7 @@ func (m *Manager) Probe(ctx context.Context, mirror string) mirrorstatus.Probe {
 	const anyClusterID = ""
 	client := &source.Client{Config: m.cfg.source(mirror, anyClusterID)}
 	defer client.Close()
-	metadata, err := client.Metadata(ctx, nil) // nil requests all topics
+	metadata, err := client.Metadata(ctx, nil)
 	if err != nil {
 		return mirrorstatus.Probe{Error: err.Error()}
 	}

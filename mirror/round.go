@@ -13,7 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// roundResult is the result of one periodic comparison of this cluster with a mirror's source cluster.
 type roundResult struct {
 	report            mirrorstatus.Round
 	createdPartitions bool // the next round must raise their leader epochs
@@ -28,8 +27,8 @@ func (t *task) round(ctx context.Context, refresh bool) roundResult {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	var r mirrorstatus.Round
-	t.groups.beginRound(ctx, &r)                // the work on groups that needs no source
-	_, r.Controller = t.cfg.Controller.Active() // whether this broker is the controller
+	t.groups.beginRound(ctx, &r)
+	_, r.Controller = t.cfg.Controller.Active()
 	metadata, sourceErr := t.sourceMetadata(ctx, r.Controller)
 	mirror := t.cfg.Topics.Mirrors()[t.client.Mirror]
 	if r.Controller && mirror != nil {
@@ -68,7 +67,7 @@ func (t *task) round(ctx context.Context, refresh bool) roundResult {
 // They ask for __consumer_offsets, whose leaders show whether the source lists all groups.
 func (t *task) sourceMetadata(ctx context.Context, isController bool) (*source.Metadata, error) {
 	if isController {
-		return t.client.Metadata(ctx, nil) // nil requests all topics
+		return t.client.Metadata(ctx, nil)
 	}
 	if time.Since(t.offsetsTopicDeniedAt) < deniedPause {
 		return t.client.Metadata(ctx, []string{})

@@ -10,8 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// A mirror copies topics from another cluster, the source. In each "round" it compares the topics here with those there. A topic is
-// "settled" if it had no problem when it was last compared. This file lets a round skip most of the settled topics.
+// A topic is "settled" if it had no problem when it was last compared. This file lets a round skip most of the settled topics.
 
 // topicsPerRound is how many settled topics a round compares. Reading their settings in both clusters is most of its work.
 const topicsPerRound = 500
@@ -46,7 +45,7 @@ func partitionsFit(sourceLeaders []source.Leader, epochsHere []int32) bool {
 	}
 	// A copy's leader epoch must stay far above the source's, so that the epoch of a batch shows whether the batch was copied.
 	for i, atSource := range sourceLeaders {
-		highestAllowed := mirrorconfig.LastCopiedEpoch(epochsHere[i]) // the epoch here minus a fixed distance
+		highestAllowed := mirrorconfig.LastCopiedEpoch(epochsHere[i])
 		if atSource.Epoch > highestAllowed {
 			return false
 		}

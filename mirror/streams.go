@@ -12,12 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// A mirror copies topics and groups from another cluster, the source, into this cluster. This file has what streams groups
-// need besides their offsets: the topics of their topologies, and their settings.
-//
-// A topic or a setting "follows" while the mirror copies it. Producers cannot write to a topic that follows. A topic is
-// "promoted" when the copy has ended and the topic takes writes here. A "drill" is a trial promotion, whose records are
-// discarded afterwards. A topic's state (mirrorconfig.State) says which of these applies. It is NoState outside of mirrors.
+// This file has what streams groups need besides their offsets: the topics of their topologies, and their settings.
 //
 // The "internal topics" of a streams group are its changelog and repartition topics, which the application itself writes.
 
@@ -69,7 +64,7 @@ func (g *groupJob) internalTopicsMightFollow(m *mirrorconfig.Mirror) bool {
 // describeStreams returns the mirror state of each topic of a topology, sorted by name.
 func (t *groupTopics) describeStreams(m *mirrorconfig.Mirror, topology source.Topology) (all []mirrorstatus.StreamsTopic) {
 	for _, name := range slices.Sorted(maps.Keys(topology.Topics)) {
-		state := t.byName[name].state // the topic may belong to any mirror
+		state := t.byName[name].state
 
 		isOrWasCopied := state.IsCopy() || state == mirrorconfig.Promoted // a mirror copies the topic now, or did so earlier
 		all = append(all, mirrorstatus.StreamsTopic{
@@ -107,11 +102,11 @@ func (g *groupJob) followStreamsSettings(ctx context.Context) error {
 	}
 	isPromotedInternalTopic := func(t mirrorstatus.StreamsTopic) bool {
 		state := mirrorconfig.State(t.State)
-		return t.IsInternal() && (state == mirrorconfig.Promoted || state == mirrorconfig.Drill) // for good, or on trial
+		return t.IsInternal() && (state == mirrorconfig.Promoted || state == mirrorconfig.Drill)
 	}
 	mayRunHere := g.inDrill ||
-		g.MembersHere || // the group has members in this cluster
-		g.Ahead || // one of its offsets here is ahead of the source
+		g.MembersHere ||
+		g.Ahead ||
 		slices.ContainsFunc(g.StreamsTopics, isPromotedInternalTopic)
 	if mayRunHere {
 		return nil

@@ -19,11 +19,11 @@ const (
 	followUpDelay = 100 * time.Millisecond
 )
 
-// task schedules this broker's periodic rounds for one mirror. A round compares this cluster with the source cluster once.
+// task schedules this broker's periodic rounds for one mirror.
 //
 // An operator's command can request two things:
 //   - A refresh is an immediate round that skips nothing.
-//   - A restore resets the groups to their copied offsets at the end of a drill, which is a rehearsal of a failover.
+//   - A restore resets the groups to their copied offsets at the end of a drill.
 type task struct {
 	cfg             *Config
 	logger          *slog.Logger
@@ -60,7 +60,6 @@ func newTask(cfg *Config, from source.Config, logger *slog.Logger) *task {
 	}
 }
 
-// run runs rounds and serves requests until ctx ends.
 func (t *task) run(ctx context.Context) {
 	defer t.client.Close()
 	var refreshReply replyChannel // not nil if a refresh has requested the next round

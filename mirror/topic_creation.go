@@ -17,8 +17,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file creates the topics that a mirror will copy from its source cluster. The mirror's pattern selects them by name.
-
 const (
 	// creationsPerStep is how many topics are created before the mirror's pattern is read again. A switch to this cluster clears
 	// the pattern, so this bounds how many topics can still be created afterwards.
@@ -44,7 +42,7 @@ func (s *topicSync) create(ctx context.Context, m *mirrorconfig.Mirror, plan *co
 	return n
 }
 
-// errLeftovers delays the creation of a topic while share groups (queues) still have state for a deleted topic with the same id.
+// errLeftovers delays the creation of a topic while queues still have state for a deleted topic with the same id.
 var errLeftovers = errors.New("the positions of queues in an earlier copy are still being deleted")
 
 // createRequests returns the requests for those of the topics that can be created now. It adds the obstacles to plan.Problems.
@@ -65,8 +63,8 @@ func (s *topicSync) createRequests(
 	for _, t := range newTopics {
 		switch {
 		case hasPositions[t.ID.String()]:
-			// An earlier copy with the same id was deleted here. The new one must wait until the positions that queues (share groups)
-			// had in it are deleted too.
+			// An earlier copy with the same id was deleted here. The new one must wait until the positions that queues had in it are
+			// deleted too.
 			plan.Report(t.Name, errLeftovers)
 		case pattern.MatchesTopic(t.Name): // the pattern may have changed since the plan was made
 			requests = append(requests, createRequest(t, m.ReplicationFactor))
@@ -86,7 +84,7 @@ func (s *topicSync) prepareCreation(ctx context.Context, mirror string) (mirrorc
 		return noTopics, err
 	}
 	m := mirrorconfig.Parse(settings)[mirror]
-	if m == nil { // the mirror was deleted
+	if m == nil {
 		return noTopics, nil
 	}
 	if !s.isPrepared {

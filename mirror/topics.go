@@ -14,9 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// A mirror copies topics from another cluster, the source ("there"), to this one ("here"). Its pattern selects the topics by
-// name. A copy "follows" its original until a "switch" promotes it: the copying then ends, and the topic takes writes here.
-
 // topicSync makes the topics of this cluster follow those of the source. It runs on the broker that is the controller.
 type topicSync struct {
 	cfg        *Config

@@ -14,9 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// A mirror copies topics from another cluster, the source. If records were written to a copy, its log differs from the source's
-// from some offset on. That offset is the "fork". Before the mirror can copy again, the topic is "discarding": the records from
-// the fork on are removed, in three steps.
+// Before a copy with a fork can follow again, its topic is "discarding": the records from the fork on are removed, in three
+// steps.
 //
 //  1. The partition's leader prepares the truncation.
 //  2. The controller's broker raises the leader epoch, and the leader truncates its log when that epoch begins.

@@ -10,16 +10,13 @@ import (
 	"github.com/gracchus-mq/gracchus/mirror/internal/copier"
 )
 
-// upkeepInterval is the time between two passes of upkeep.
 const upkeepInterval = 2 * time.Second
 
 // upkeep runs three periodic jobs for the mirror's partitions that this broker leads, until ctx ends.
 //
-//   - It stores in a topic's settings which partitions can no longer be copied from the source cluster, so that the next leader
-//     knows it too. Such a partition is "diverged" (it has records that the source lacks) or "stale" (it has missed tombstones
-//     or transaction markers).
-//   - It reloads the settings of topics in a transitional state: "stopping" (the leaders end the copy) or "discarding" (they
-//     truncate their logs). The controller may have ended that state, and died before it notified the brokers.
+//   - It stores in a topic's settings which partitions are diverged or stale, so that the next leader knows it too.
+//   - It reloads the settings of topics in a transitional state: stopping or discarding. The controller may have ended that
+//     state, and died before it notified the brokers.
 //   - It notes which partitions have copied their lost records again (lost_tails.go).
 func (m *Manager) upkeep(ctx context.Context, mirror string, c *copier.Copier, logger *slog.Logger) {
 	limit := loglimit.Limit{Max: 1}

@@ -1,4 +1,4 @@
-// Package copytopic says which settings a topic needs if the broker copies the records of another topic, its source, to it.
+// Package copytopic says which settings a topic needs if the broker forwards the records of another topic, its source, to it.
 // An example is a dead letter topic. Such a topic must take every record that its source has accepted, and keep it as safely.
 package copytopic
 
@@ -9,7 +9,6 @@ import (
 	"strings"
 )
 
-// The settings that matter.
 const (
 	maxBytes      = "max.message.bytes"
 	minInsync     = "min.insync.replicas"
@@ -24,9 +23,8 @@ const defaultMaxBytes = 1048588
 // Names returns the names of the settings that this package looks at.
 func Names() []string { return []string{maxBytes, minInsync, flushMessages, flushMS, unclean} }
 
-// Inherit returns the overrides for a new topic. source has the overrides of its source topic. Only
-// overrides are copied, so both topics follow the same defaults. replicas is the new topic's
-// replication factor, or −1 if it is that of the source.
+// Inherit returns the overrides for a new topic. source has the overrides of its source topic. Only overrides are inherited, so
+// both topics follow the same defaults. replicas is the new topic's replication factor, or −1 if it is that of the source.
 func Inherit(source map[string]string, replicas int) map[string]string {
 	own := map[string]string{}
 	for _, name := range Names() {
@@ -35,7 +33,7 @@ func Inherit(source map[string]string, replicas int) map[string]string {
 		}
 	}
 	// A size limit below the default is raised to the default. The low limit is meant for the source's producers, and could
-	// refuse a copy, which is larger than its record because the broker adds headers.
+	// refuse a forwarded record, which has grown by the broker's headers.
 	if n, set := number(own, maxBytes); set {
 		own[maxBytes] = strconv.FormatInt(max(n, defaultMaxBytes), 10)
 	}
@@ -112,7 +110,6 @@ func Strongest(topics map[string]Topic, names []string) Topic {
 	return best
 }
 
-// isAsStrong reports whether value is at least as strong as other, for one setting.
 func isAsStrong(setting, value, other string) bool {
 	source := Topic{Settings: map[string]string{setting: other}}
 	topic := Topic{Settings: map[string]string{setting: value}}

@@ -1,7 +1,7 @@
 // Package mirrorconfig has the settings of mirrors and of their topics. It is not a promised API.
 //
-// A mirror copies topics from another cluster, the source. It is defined in the cluster-wide dynamic configuration, by settings
-// with names like gracchus.mirror.<name>.<key>. Each of its topics has two settings: the name of the mirror, and a state.
+// Package mirror defines the words of mirrors. A mirror is defined in the cluster-wide dynamic configuration, by settings with
+// names like gracchus.mirror.<name>.<key>. Each of its topics has two settings: the name of the mirror, and a state.
 package mirrorconfig
 
 import (
@@ -50,7 +50,6 @@ func IsClusterSetting(name string) bool {
 	return isDefinition(name) || IsNote(name) || name == OldProducerIDs
 }
 
-// isDefinition reports whether a broker's setting is a part of the definition of a mirror.
 func isDefinition(name string) bool {
 	return strings.HasPrefix(name, Prefix) && name != SourcesDir && name != BytesPerSecond && name != OldProducerIDs
 }
@@ -108,7 +107,7 @@ func (p Pattern) Matches(name string) bool {
 
 // WithoutSystemNames returns a pattern that selects no name for which IsSystemName is true.
 func (p Pattern) WithoutSystemNames() Pattern {
-	p.skipsSystemNames = p.whole != nil // the zero value stays as it is
+	p.skipsSystemNames = p.whole != nil
 	return p
 }
 
@@ -157,7 +156,7 @@ func Parse(settings map[string]string) map[string]*Mirror {
 	return mirrors
 }
 
-// set applies one setting to the definition. The key config.<name> gives the mirror's topics the setting <name>.
+// The key config.<name> gives the mirror's topics the setting <name>.
 func (m *Mirror) set(key, value string) (err error) {
 	switch name, isConfig := strings.CutPrefix(key, ConfigPrefix); {
 	case isConfig && strings.HasPrefix(name, "gracchus."):

@@ -8,25 +8,19 @@ import (
 	"strings"
 )
 
-// A mirror copies topics from another cluster, the source. A topic refuses producers while it is copied. When an operator promotes
-// it, or begins a test of a fail-over, the mirror ends the copy and the topic takes writes.
-
 // These are the names of hidden topic settings, in which the brokers store what a mirror has done with a topic. The logs
 // would show the same facts, but only until retention deletes the records. DescribeConfigs leaves these settings out.
 const (
 	// TopicCreated is when the mirror created the topic. A topic that existed before the mirror has no such setting.
 	TopicCreated = Prefix + "created.ms"
-	// TopicStopped lists the partitions that a fault keeps from being copied, such as "0:stale 3:diverged". A diverged partition has
-	// records that the source lacks. A stale one is compacted, and has missed tombstones or transaction markers.
+	// TopicStopped lists the partitions that a fault keeps from being copied, such as "0:stale 3:diverged".
 	TopicStopped = Prefix + "stopped"
 	// TopicEnds is set when the topic begins to take writes. It has the end offset of the copied records of each partition. For
 	// example, "17 0 250" is for the partitions 0, 1 and 2.
 	TopicEnds = Prefix + "ends"
-	// TopicForks has the forks of partitions, such as "0:17 3:0". A fork is the first offset at which a log differs from the
-	// source's, for example because producers have written to it here. The log is truncated there before it is copied again.
+	// TopicForks has the forks of partitions, such as "0:17 3:0". A log is truncated at its fork before it is copied again.
 	TopicForks = Prefix + "forks"
-	// TopicUnfenced has the state to which a fenced topic returns when its fence is lifted. A topic is "fenced" when it refuses
-	// producers because another cluster takes it over from this one.
+	// TopicUnfenced has the state to which a fenced topic returns when its fence is lifted.
 	TopicUnfenced = Prefix + "unfenced"
 )
 

@@ -1,10 +1,7 @@
 package mirrorconfig
 
-// State says what a mirror does with a topic. A mirror copies topics from another cluster, the source. The state is stored in
-// the topic's setting TopicState. transitions.go has all changes between states.
-//
-// A fork is the first offset at which a log differs from the source's. A drill tests this cluster as a standby: its topics
-// take writes for a while, and then discard them.
+// State says what a mirror does with a topic. The state is stored in the topic's setting TopicState. transitions.go has all
+// changes between states.
 type State string
 
 // The states of a topic. The leaders of its partitions carry them out.

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// A mirror copies topics from another cluster, the source. These topic settings have the name of a topic's mirror, and its State.
+// These topic settings have the name of a topic's mirror, and its State.
 const (
 	TopicMirror = Prefix + "name"
 	TopicState  = Prefix + "state"
@@ -15,12 +15,12 @@ const (
 type Topic struct {
 	Mirror           string
 	State            State
-	StateBeforeFence State  // set only while State is Fenced, in which the topic refuses producers
+	StateBeforeFence State  // set only while State is Fenced
 	Created          string // when the mirror created the topic, in Unix ms
-	Stopped          string // the partitions that cannot be copied further, such as "0:stale 3:diverged"
-	Ends             string // the offset at which the copy of each partition has ended, in partition order, such as "17 0 250"
-	Forks            string // the first offsets at which partitions differ from the source's, as partition:offset, such as "0:17 3:0"
-	Lost             string // the partitions that copy their last records again; see TopicLost
+	Stopped          string // see TopicStopped
+	Ends             string // see TopicEnds
+	Forks            string // see TopicForks
+	Lost             string // see TopicLost
 }
 
 // TopicOf picks a Topic from all settings of a topic.
@@ -63,8 +63,8 @@ func (t Topic) WriteTo(settings map[string]string) {
 
 // AppliesRetention reports whether retention.ms and retention.bytes delete records. mirrors has the settings of all mirrors.
 //
-// A "copy" is a topic that gets its records from the source. It normally deletes only what the source has deleted. It applies
-// retention only while it follows the source, and only if its mirror sets a retention of its own.
+// A copy normally deletes only what the source has deleted. It applies retention only while it follows the source, and only if
+// its mirror sets a retention of its own.
 func (t Topic) AppliesRetention(mirrors map[string]string) bool {
 	if !t.State.IsCopy() {
 		return true
@@ -78,7 +78,6 @@ func IsTopicSetting(name string) bool {
 	return slices.Contains(topicSettings, name)
 }
 
-// topicSettings has the names of the settings in a Topic.
 var topicSettings = slices.Collect(maps.Keys(Topic{}.settings()))
 
 // RecordLimitSetting names the setting that limits the decompressed size of a record. Kafka 4.4 has this setting, but Kafka 3.9 does

@@ -8,15 +8,7 @@ import (
 
 // These functions adjust the settings of a mirrored topic when its state changes. Each edits and returns t, which has the new
 // state, but still the stored values of the other settings. c.wanted is what the request asks for, and c.before the unchanged topic.
-//
-// The type Topic holds a topic's mirror settings. Besides the state, it has strings that list partitions:
-//
-//   - Forks has the first offsets to discard, as partition:offset: "0:17 3:0".
-//   - Ends has the offsets at which the copy has ended, for all partitions in their order: "17 0 250".
-//   - Stopped has the partitions that cannot be copied further. For example, a "diverged" one has records that the source lacks.
-//   - Lost has the partitions that copy their last records again.
 
-// setStateOnly takes the new state, and changes no other setting.
 func setStateOnly(t Topic, _ change) (Topic, error) { return t, nil }
 
 // ignoreRequest keeps the topic as it was, including its state.
@@ -27,7 +19,6 @@ func follow(t Topic, c change) (Topic, error) {
 	return Topic{Mirror: c.wanted.Mirror, State: Following, Stopped: t.Stopped}, nil
 }
 
-// discardFromForks stores the forks that the client names.
 func discardFromForks(t Topic, c change) (Topic, error) {
 	forks, err := ParseForks(c.wanted.Forks)
 	if err != nil {
@@ -61,10 +52,10 @@ func followAfterDiscard(t Topic, c change) (Topic, error) {
 	if err := c.checkTruncationConfirmed(); err != nil {
 		return t, err
 	}
-	forks, _ := ParseForks(t.Forks) // discardFromForks has checked and stored them
+	forks, _ := ParseForks(t.Forks)
 	truncated := map[int32]string{}
 	for partition := range forks {
-		truncated[partition] = "" // for WithStopped, an empty state removes the partition
+		truncated[partition] = ""
 	}
 	t.Forks = ""
 	return t.WithStopped(truncated), nil
@@ -80,8 +71,7 @@ func discardFromEnds(t Topic, _ change) (Topic, error) {
 	return t, nil
 }
 
-// followAfterDrill ends a drill: a test in which the topic took writes, which are discarded by now. It leaves Stopped as it is, so a
-// partition that had stopped before the drill is still stopped.
+// followAfterDrill leaves Stopped as it is, so a partition that had stopped before the drill is still stopped.
 func followAfterDrill(t Topic, c change) (Topic, error) {
 	if err := c.checkTruncationConfirmed(); err != nil {
 		return t, err
@@ -107,7 +97,7 @@ func dropForksAndEnds(t Topic, _ change) (Topic, error) {
 	return t, nil
 }
 
-// fence is for a topic that begins to refuse producers, because another cluster takes over. It saves the old state for unfence.
+// fence saves the old state for unfence.
 func fence(t Topic, c change) (Topic, error) {
 	t.StateBeforeFence = c.before.State
 	return t, nil

@@ -5,23 +5,9 @@ import (
 	"slices"
 )
 
-// A mirror copies topics from another cluster, the source. This file has the changes between the states of such a topic:
-//
-//   - Following: it is being copied. Stopping: the copying is about to end. Promoted: it takes writes as an ordinary topic.
-//   - Discarding: it truncates the records that the source lacks, to follow again.
-//   - DrillStarting, Drill, DrillEnding: it takes writes as a test, and then discards them.
-//   - Fenced: it refuses producers, because another cluster takes over from this one.
-//   - NoState: it is an ordinary topic.
-//
-// Some transitions also store or drop two settings of the topic, which list offsets by partition:
-//
-//   - The "forks" are the first offsets to discard.
-//   - The "ends" are the offsets at which the copying has ended.
-
 // Actor is who asks for another state.
 type Actor int
 
-// The actors.
 const (
 	Client     Actor = iota // a command, with IncrementalAlterConfigs
 	Controller              // the controller, when all leaders have ended their copy

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Condition decides whether a record of a relay topic takes a route, and so is copied to the route's target topic.
+// Condition decides whether a record of a relay topic takes a route, and so is forwarded to the route's target topic.
 //
 // Its text is alternatives separated by "|", of which one must match. An alternative is terms separated by "&", which must all
 // match. A term is NAME:PATTERN for a header, or PATTERN for the routing key: the header relay.key, or else the record's key.

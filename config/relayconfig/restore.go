@@ -2,8 +2,8 @@ package relayconfig
 
 import "maps"
 
-// A relay topic passes its records on to other topics. After a restore from a backup, its settings may be outdated or lost.
-// The broker therefore "holds" the topic: it passes nothing on until the operator has confirmed or corrected the settings.
+// After a restore from a backup, the settings of a relay topic may be outdated or lost. The broker therefore "holds" the topic:
+// it passes nothing on until the operator has confirmed or corrected the settings.
 
 // LogMark is the name of an empty file in the directory of each relay partition that a broker has led. By it, the broker
 // recognizes a relay topic whose settings a restore has lost.

@@ -1,9 +1,7 @@
 // Package relayconfig parses the settings of relay topics, and the conditions of their routes.
 // docs/reference/settings.md and docs/reference/relay.md describe them for users.
 //
-// The broker copies the records of a relay topic to other topics: by routes, after a delay, or after a commit. A record is
-// "pending" until that is done. A "half message" is a record that waits for its producer's commit. While it has no decision, the
-// broker asks for one from time to time, by writing a "check" to a topic.
+// Package relay defines the words of relay topics.
 package relayconfig
 
 import (
@@ -94,7 +92,7 @@ type Settings struct {
 	DedupWindowMS  int64   // records with the same header relay.dedup.id are passed on once within this time; 0 switches that off
 }
 
-// Route sends a copy of each record that meets the condition to the target topic.
+// Route forwards each record that meets the condition to the target topic.
 type Route struct {
 	Target    string
 	Condition Condition

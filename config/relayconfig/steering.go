@@ -5,12 +5,12 @@ import (
 	"strings"
 )
 
-// The broker copies the records of a relay topic to the target topics of its routes. A record that matches no route goes to the
-// "alternate topic". A copy that its target refuses goes to the "failed topic". So a user who changes settings can redirect
-// records, and the broker checks that user's rights more strictly. This file says which settings "steer" records in this way.
+// A record that matches no route goes to the alternate topic, and one that its target refuses goes to the failed topic. So a
+// user who changes settings can redirect records, and the broker checks that user's rights more strictly. This file says which
+// settings "steer" records in this way.
 
 // steering has the name prefixes of those settings: Prefix for the relay's own settings, and Kafka's settings that decide
-// whether a target accepts a copy.
+// whether a target accepts a record.
 var steering = []string{Prefix, "max.message.bytes", "segment.bytes", "cleanup.policy", "compression.", "message.timestamp."}
 
 // Steers reports whether a setting of a relay topic, or of its target, can change where records go.

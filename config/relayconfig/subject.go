@@ -6,10 +6,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// A route of a relay topic has a condition, which decides whether a record takes the route. A condition has terms. Each term
-// matches a pattern against the record's routing key or one of its headers. Patterns work on words, which dots separate, as in
-// "orders.eu.paid". The pattern "#" matches everything.
-
 // maxValueBytes is the size of the longest routing key or header value that patterns look into. A
 // longer one matches only "#".
 const maxValueBytes = 255
@@ -22,11 +18,10 @@ type Subject struct {
 	// number counts the records. Each value in names stores the number of the record that it came from. If that is an earlier record,
 	// the current record lacks the header. Thus the map need not be cleared for each record.
 	number uint64
-	read   bool  // names has the headers of the current record
-	key    value // the routing key
+	read   bool // names has the headers of the current record
+	key    value
 }
 
-// value is a routing key or the value of a header, split into words.
 type value struct {
 	words   [][]byte
 	tooLong bool

@@ -10,9 +10,9 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file plans how a mirror copies the ACLs of its source cluster to this one. A Binding is one ACL: a resource Pattern with
-// an Entry. The "admins" are this cluster's brokers and operators (see adminsOf), who must keep their rights. A resource is
-// "open" if it has no ACL, and allow.everyone.if.no.acl.found therefore lets everybody use it.
+// A Binding is one ACL: a resource Pattern with an Entry. The "admins" are this cluster's brokers and operators (see adminsOf),
+// who must keep their rights. A resource is "open" if it has no ACL, and allow.everyone.if.no.acl.found therefore lets
+// everybody use it.
 
 // ACLPlan has the changes that make this cluster's ACLs equal to the source's.
 type ACLPlan struct {
@@ -158,7 +158,6 @@ func (p *ACLPlan) keepClosed(after *acl.Snapshot) {
 	}
 }
 
-// listedACLs is how many ACLs an error names.
 const listedACLs = 3
 
 func conflict(format string, args ...any) error {

@@ -13,8 +13,7 @@ import (
 // this cluster already (own). starts has the source's log start offset of each partition, or −1 if it is unknown. In the
 // result, Refusal is permanent and Error is temporary. If both are empty, the mirror can begin.
 //
-// In a "switch", a copy stops following its source and begins to take writes. The old source may then be "fenced": it refuses
-// producers. Such a topic is the typical candidate, for mirroring in the opposite direction.
+// The typical candidate is a fenced topic, on the way back.
 func Candidate(original Original, own LocalTopic, starts []int64) mirrorstatus.Candidate {
 	state := mirrorconfig.StateOf(own.Settings)
 	ownPartitions := own.partitionCount() // 0 while the topic is being created
@@ -48,9 +47,8 @@ func Candidate(original Original, own LocalTopic, starts []int64) mirrorstatus.C
 	return c
 }
 
-// hasStalePartition reports whether an earlier mirror has marked a partition of the topic as stale. A stale partition is
-// compacted and lacks tombstones or transaction markers of its source, so it may still have deleted records.
+// hasStalePartition reports whether an earlier mirror has marked a partition of the topic as stale.
 func hasStalePartition(own LocalTopic) bool {
-	reasons := slices.Collect(maps.Values(mirrorconfig.Stopped(own.Settings))) // why the copying of each partition has stopped
+	reasons := slices.Collect(maps.Values(mirrorconfig.Stopped(own.Settings)))
 	return slices.Contains(reasons, string(mirrorstatus.Stale))
 }

@@ -2,11 +2,9 @@ package compare
 
 import "github.com/gracchus-mq/gracchus/mirror/internal/source"
 
-// A mirror periodically copies the committed offsets of groups from another cluster, the "source", to this one ("here").
-//
 // RaiseOffset, ReplaceOffset and FollowOffset are three rules for one partition of a group. atSource and here are the group's
-// committed offsets in the two clusters, and highWatermark is that of the log here. Each rule returns the offset to store as the
-// copy of the source's, and whether that offset must also be committed here.
+// committed offsets in the two clusters, and highWatermark is that of the log here. Each rule returns the new copied offset, and
+// whether that offset must also be committed here.
 
 // NoOffset stands for an offset that is missing.
 var NoOffset = source.Offset{Offset: -1}

@@ -1,5 +1,5 @@
-// Package compare plans the work of a mirror, which copies topics, groups and ACLs from a source cluster to this one. It compares
-// descriptions of both clusters, and returns the changes for this one. It does no I/O. A topic "follows" while it is being copied.
+// Package compare plans the work of a mirror. It compares descriptions of both clusters, and returns the changes for this one. It
+// does no I/O. Package mirror defines the words of mirrors.
 //
 // No change deletes a topic or a group, because a source silently leaves out what the mirror's user may not see.
 package compare
@@ -108,7 +108,6 @@ func (p *Plan) Report(topic string, err error) {
 	}
 }
 
-// follow plans the changes of a topic that follows.
 func (p *Plan) follow(m *mirrorconfig.Mirror, name string, original Original, own LocalTopic) {
 	// Do nothing if the source's topic has an error, if the copy is still being created, or if the source has replaced the topic.
 	if original.Err != nil || own.partitionCount() == 0 || !original.IsOriginalOf(own.ID) {
@@ -156,7 +155,6 @@ func (p *Plan) planSettings(m *mirrorconfig.Mirror, name string, original Origin
 	if own.Settings[mirrorconfig.RecordLimitSetting] != "" && wanted[mirrorconfig.RecordLimitSetting] == "" {
 		wanted[mirrorconfig.RecordLimitSetting] = mirrorconfig.NoRecordLimit
 	}
-	// Leave out the settings that the copy has already.
 	maps.DeleteFunc(wanted, func(name, value string) bool {
 		present, set := own.Settings[name]
 		return set && present == value

@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// A fetcher copies partitions from one broker of a mirror's source cluster to the logs "here". This file takes new partitions into
-// its fetch session. A partition that fails goes back to the Copier (giveBack), which tries it again after a pause.
+// This file takes new partitions into its fetch session. A partition that fails goes back to the Copier (giveBack), which tries it
+// again after a pause.
 
 // admit compares the logs of new partitions with the source's, and adds them to the session.
 func (f *fetcher) admit(ctx context.Context, added []*Partition) error {
@@ -66,8 +66,8 @@ func (f *fetcher) prepare(p *Partition, metadata *source.Metadata) (tail, error)
 	return own, nil
 }
 
-// shutOutClientsAndReadTail waits for the appends of clients that are still under way, and refuses further ones.
-// Then it returns the log's tail: its end offset, its last leader epoch, and the header of its last batch.
+// shutOutClientsAndReadTail waits for the appends of clients that are still under way, and refuses further ones. Then it
+// returns the log's tail.
 func (p *Partition) shutOutClientsAndReadTail() (tail, error) {
 	log, err := p.leadership.Log()
 	if err != nil {
@@ -101,7 +101,6 @@ func (f *fetcher) join(ctx context.Context, p *Partition, own tail, theirs sourc
 		f.copier.giveBack(err, p)
 		return
 	}
-	// Each broker of the source has a second, slow fetcher for the partitions whose next records are only in tiered storage.
 	p.updateSlowUntil(theirs)
 	if p.isSlow() != f.isSlow {
 		f.reassign(p)
@@ -118,7 +117,7 @@ func (p *Partition) resume(ctx context.Context, own tail, theirs source.Log) (er
 	}
 	p.progress.recordConnection(theirs, own.end)
 	if p.doubt.provenStale.Load() {
-		return errStale // the source's compaction has removed a tombstone or a transaction marker before it was copied
+		return errStale
 	}
 	p.expectedHeader = nil
 	p.sourceStart = 0 // follow none of the source's deletions until the logs are known to match

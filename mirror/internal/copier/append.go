@@ -9,10 +9,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// This file appends one partition's part of a fetch response from a mirror's source cluster to the log "here", at the same offsets.
-// It splits the part into "runs" of whole batches, and makes one append for each run.
+// This file appends one partition's part of a fetch response to the log here. It splits the part into "runs" of whole batches, and
+// makes one append for each run.
 
-// maxAppendBytes is the size limit of one append.
 const maxAppendBytes = 128 << 10
 
 // appendPart appends one partition's records, and calls afterAppend after each append. Then it raises the log start offset to the
@@ -62,7 +61,7 @@ func (part *responsePart) appendRuns(ctx context.Context, records []byte, afterA
 // maxBytes. highWatermark is the source's.
 func (p *Partition) appendRun(log *commitlog.Log, records []byte, highWatermark int64, maxBytes int) (int, error) {
 	if p.doubt.provenStale.Load() {
-		return 0, errStale // the source's compaction has removed a tombstone or a transaction marker before it was copied
+		return 0, errStale
 	}
 	r, err := nextRun(records, runLimits{from: p.fetchOffset, to: highWatermark, epoch: p.maxCopyableEpoch(), bytes: maxBytes})
 	if len(r.batches) == 0 {
@@ -103,7 +102,7 @@ func (p *Partition) raiseLogStart() error {
 		return err
 	}
 	if min(start, log.HighWatermark()) <= log.StartOffset() {
-		return nil // there is nothing to delete
+		return nil
 	}
 	return p.leadership.FollowLogStart(start)
 }

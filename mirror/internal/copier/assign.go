@@ -6,10 +6,9 @@ import (
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 )
 
-// A fetcher copies the partitions that one broker of a mirror's source cluster leads. This file creates and removes the fetchers,
-// and passes partitions to them through their inboxes. A partition that gets no fetcher is tried again later (giveBack).
+// This file creates and removes the fetchers, and passes partitions to them through their inboxes. A partition that gets no
+// fetcher is tried again later (giveBack).
 
-// route identifies a fetcher.
 type route struct {
 	address string
 	isSlow  bool // the fetcher is for partitions that the source reads from tiered storage
@@ -55,7 +54,7 @@ func (c *Copier) fillInboxes(byRoute map[route][]*Partition) (created []*fetcher
 			created = append(created, f)
 		}
 		for _, p := range partitions {
-			p.progress.setFetcherActivity(&f.activity) // if the partition makes no progress, its status says what f waits for
+			p.progress.setFetcherActivity(&f.activity)
 		}
 		f.inbox = append(f.inbox, partitions...)
 	}

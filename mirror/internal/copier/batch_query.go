@@ -11,8 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// A mirror copies partitions from another cluster, the source. To check that a copy matches its source, it fetches a batch that both
-// logs should have, and compares the two. This file fetches such single batches, for many partitions at once.
+// To check that a copy matches its source, the copier fetches a batch that both logs should have, and compares the two. This file
+// fetches such single batches, for many partitions at once.
 
 // batchQuery asks the source for the batch that contains an offset.
 type batchQuery struct {
@@ -47,10 +47,9 @@ func (all batchQueries) run(ctx context.Context, conn *source.Conn) error {
 	return nil
 }
 
-// request returns a fetch for all queries.
 func (all batchQueries) request(maxBytes, partitionBytes int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	index := map[string]int{} // the position of each topic in req.Topics; TopicEntry finds or adds a topic with it
+	index := map[string]int{}
 	req.MaxBytes = maxBytes
 	req.SessionEpoch = -1 // no fetch session
 	for tp, query := range all {

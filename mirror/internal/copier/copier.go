@@ -24,10 +24,6 @@ const (
 
 // Copier copies the partitions of one mirror from the source cluster. It hands each partition to the fetcher for its leader there.
 // After any error the fetcher gives the partition back, and the Copier assigns it again after a pause. It is safe for concurrent use.
-//
-// Compaction at the source may remove a tombstone or a transaction marker before it is copied. If that may have happened, a
-// goroutine, the verifier, compares both logs. Meanwhile a "stop mark" in the topic's settings tells later leaders not to trust
-// the partition. A partition whose log differs from the source's gets a stop mark too.
 type Copier struct {
 	*Limits
 	source   source.Config
@@ -107,10 +103,10 @@ func (c *Copier) signalUrgent() {
 func (c *Copier) Run(ctx context.Context) {
 	var goroutines sync.WaitGroup
 	defer goroutines.Wait()
-	goroutines.Go(func() { async.Every(ctx, watchInterval, c.watch) }) // looks for partitions without progress
+	goroutines.Go(func() { async.Every(ctx, watchInterval, c.watch) })
 	client := &source.Client{Config: c.source}
 	defer client.Close()
-	goroutines.Go(func() { c.verifyAll(ctx) }) // compares partitions with the source after wakeVerifier
+	goroutines.Go(func() { c.verifyAll(ctx) })
 	refresh := time.NewTicker(refreshInterval)
 	defer refresh.Stop()
 	for async.Sleep(ctx, gatherTime) == nil {
@@ -163,7 +159,6 @@ func (c *Copier) partitions() []*Partition {
 	return slices.Clone(c.all)
 }
 
-// topicsOf returns the topic of each partition.
 func topicsOf(partitions []*Partition) (names []string) {
 	for _, p := range partitions {
 		names = append(names, p.name.Topic)

@@ -9,17 +9,15 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// A mirror copies a partition from another cluster, the source.
-//
 // Compaction at the source leaves gaps in the offsets. A gap is "doubtful" if the source's cleaner has had enough time to
 // remove a tombstone or a transaction marker there, so that the copy may keep a record that should be deleted or aborted.
 //
 // Such a gap gives the partition a "doubt", which goes through these phases:
 //
 //  1. The appends wait until the topic's settings mark the partition as unverified, so that no later leader trusts the copy.
-//  2. The copying goes on. The lag keeps the topic from being promoted (opened for producers).
+//  2. The copying goes on. The lag keeps the topic from being promoted.
 //  3. The copy has caught up, and the verifier compares both logs. Reports show the state Starting, which blocks a promotion.
-//  4. If the copy is right, the doubt ends, and the mark is removed. If it is wrong ("stale"), the copying stops, and the mark stays.
+//  4. If the copy is right, the doubt ends, and the mark is removed. If it is stale, the copying stops, and the mark stays.
 
 // unverifiedMark is that mark: the partition's value in the topic setting mirrorconfig.TopicStopped. Unverified and stale
 // partitions share the setting and the value. A new leader cannot tell them apart, so it goes on copying, and verifies again.

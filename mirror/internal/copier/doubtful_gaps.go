@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// doubtfulGaps describes the gaps in a mirrored log's offsets where the source cluster's compaction may have removed a tombstone or
-// a transaction marker before it was copied. It has what the verifier needs to compare both logs.
+// doubtfulGaps describes the gaps in a copy's offsets where the source's compaction may have removed a tombstone or a transaction
+// marker before it was copied. It has what the verifier needs to compare both logs.
 type doubtfulGaps struct {
 	lastReceivedAt time.Time
 	count          int

@@ -66,7 +66,6 @@ func (e *extraConns) state() (isOpen bool, _ error) {
 	return e.openErr == nil, e.openErr
 }
 
-// close ends all fetches, and closes the connections.
 func (e *extraConns) close() {
 	e.cancel()
 	e.goroutines.Wait()

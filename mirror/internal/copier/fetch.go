@@ -12,8 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// This file sends one Fetch request to a broker of a mirror's source cluster, within the limits on memory and rate.
-
 const (
 	maxWait = 500 * time.Millisecond // how long the source may hold a fetch while it has no records
 	// followerWait replaces maxWait while a partition waits for its followers, or for its ranges.
@@ -41,7 +39,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	memoryShare := f.copier.sessionMemory()
 	maxBytes, rateWait := f.copier.Rate.Next(a.beganAt, minFetchBytes, memoryShare)
 	if rateWait > 0 {
-		f.activity.setLastObstacle(awaitsRate) // for reports on why a partition makes no progress
+		f.activity.setLastObstacle(awaitsRate)
 	}
 	if rateWait > 0 || len(f.session.members) == 0 { // nothing can be fetched now
 		return async.Sleep(ctx, min(max(rateWait, followerWait), maxWait))
@@ -72,7 +70,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	if memoryShare < responseBytes && replica.FillsMemoryShare(resp, memoryShare) {
 		f.copier.shortages.CountRefusal() // a metric: more memory would have allowed a larger response
 	}
-	bytes, largest := f.apply(ctx, resp) // appends the records
+	bytes, largest := f.apply(ctx, resp)
 	f.sizes.addReceived(time.Now(), bytes)
 	throttle := throttleOf(resp)
 	if throttle > 0 {
@@ -113,7 +111,7 @@ func (f *fetcher) adapt(ctx context.Context, a attempt, bytes int64, throttle ti
 	}
 	if bytes == 0 { // the quota has emptied the response
 		f.activity.setLastObstacle(awaitsQuota)
-		now := f.activity.begin(awaitsQuota) // begin also returns the current time
+		now := f.activity.begin(awaitsQuota)
 		f.sizes.onThrottled(now, throttle)
 	}
 	return nil

@@ -11,16 +11,14 @@ import (
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 )
 
-// A fetcher reads from one broker of a mirror's source cluster, as a consumer does, and appends the records to the logs here.
-// Its loop is the method copy. Each of its partitions is in one of four places:
+// The loop of a fetcher is the method copy. Each of its partitions is in one of four places:
 //
 //   - inbox: the Copier has assigned the partition, but the fetcher has not yet compared its log with the source's.
 //   - session: the partition is a member of the fetch session (KIP-227), and is being fetched.
 //   - paused: the copy has run too far ahead of the followers here, and waits so that they do not drop out of the ISR.
 //   - ahead: the partition has a backlog at a distant source, and is fetched over further connections (read_ahead.go).
 //
-// A source broker responds slowly for partitions that it must read from tiered storage. These get a second, "slow" fetcher
-// (slow.go). The Copier owns all fetchers of the mirror.
+// The Copier owns all fetchers of the mirror.
 
 const sweepInterval = time.Second
 
@@ -109,7 +107,7 @@ func (f *fetcher) resumePaused() {
 		}
 		ready := !p.awaitsFollowers()
 		if ready {
-			f.session.put(p) // makes p a member of the running fetch session again
+			f.session.put(p)
 		}
 		return ready
 	})

@@ -10,9 +10,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// A mirror normally fetches from the source cluster at the end offset of the log "here". The first fetch from a leader may differ:
+// A fetcher normally fetches at the end offset of the log here. The first fetch from a leader may differ:
 //
-//   - It asks for the last batch here again. If the source has another batch there, the partition is "diverged", and the copy stops.
+//   - It asks for the last batch here again. If the source has another batch there, the partition is diverged, and the copy stops.
 //     Partition.divergedErr remembers that. The fetch is tried again after pauses, and only an equal batch clears the error.
 //   - It asks for a later offset, because the source has deleted the records in between.
 //   - It asks for an earlier offset, because the source has lost the last records here (source_gaps.go).

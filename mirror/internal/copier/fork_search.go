@@ -7,8 +7,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// forkSearch finds the fork of one mirrored log: the offset from which it differs from the log in the source cluster. The caller
-// sends the requests, and passes the source's answers to stepBack and compareBatch.
+// forkSearch finds the fork of one log. The caller sends the requests, and passes the source's answers to stepBack and
+// compareBatch.
 //
 // The search runs only for a log that was found to differ earlier, so it expects a fork. Only an equal last batch can show that
 // this finding no longer holds.
@@ -133,5 +133,4 @@ func (s *forkSearch) refuseWithinEpoch() {
 	s.Refusal = "the logs differ within one leader epoch, so the fork cannot be found"
 }
 
-// fail records the error that has ended the search.
 func (s *forkSearch) fail(err error) { s.Error = err.Error() }

@@ -8,12 +8,12 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// A mirror copies logs from another cluster, the source. Compaction there leaves gaps in the offsets. If a gap had a tombstone or a
-// transaction marker, the copy may keep a record that should be gone.
+// Compaction at the source leaves gaps in the offsets. If a gap had a tombstone or a transaction marker, the copy may keep a record
+// that should be gone.
 //
 // Partition.upToDateAt is a time: the tombstones and markers that were written before it are copied, or not needed. The source
 // keeps the later ones for delete.retention.ms. So a gap is harmless until that much time has passed since upToDateAt. A later gap
-// raises a "doubt": the copying goes on, but a verifier must compare both logs.
+// raises a doubt.
 
 // guardAgainstLostTombstones returns nil if the batches in r may be appended now. highWatermark is the source's.
 func (p *Partition) guardAgainstLostTombstones(log *commitlog.Log, r run, highWatermark int64) error {
@@ -26,8 +26,8 @@ func (p *Partition) guardAgainstLostTombstones(log *commitlog.Log, r run, highWa
 		}
 	}
 	if r.end == highWatermark && log.Config().Compact {
-		// A topic is opened for producers ("promoted") when it has no lag. The lag is about to be 0, so an open
-		// doubt, if there is one, must block the promotion from now on.
+		// A topic is promoted when it has no lag. The lag is about to be 0, so an open doubt, if there is one, must block the
+		// promotion from now on.
 		p.doubt.blockPromotion()
 	}
 	return nil

@@ -8,8 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// A mirror copies a topic of the source cluster, the "original". A fetch that names topics without their ids may be answered
-// from a new topic that has replaced the original under the same name. This file keeps such records from being appended.
+// A fetch that names topics without their ids may be answered from a new topic that has replaced the original under the same
+// name. This file keeps such records from being appended.
 //
 // A deleted topic never returns. So if the source still has the original after a response, that response came from the original.
 
@@ -100,7 +100,7 @@ func (all batchQueries) addLastBatch(p *Partition, onCompared func(error)) error
 	// The source has deleted the batch if its log starts after it, or if the fetch has had to skip ahead to the source's start.
 	goneAtSource := p.sourceStart >= own.end || p.fetchOffset > own.end
 	if own.last == nil || goneAtSource {
-		return nil // there is nothing to compare
+		return nil
 	}
 	all[p.name] = batchQuery{
 		offset:      own.end - 1,

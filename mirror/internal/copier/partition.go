@@ -12,16 +12,16 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// Partition copies one partition of another cluster, the source, into the log "here", at the same offsets. It lasts for one
-// leadership here. It continues from the end of its log, so it stores no position.
+// Partition copies one partition of the source into the log here. It lasts for one leadership here. It continues from the end
+// of its log, so it stores no position.
 type Partition struct {
 	name       protocol.TopicPartition
 	id         protocol.TopicID
 	leadership replica.Leadership
 	copier     *Copier
 
-	progress    progress // the state and the lag, for reports
-	doubt       doubt    // whether the source's compaction may have removed a tombstone or marker before it was copied
+	progress    progress
+	doubt       doubt
 	closed      atomic.Bool
 	newestEpoch atomic.Int32 // the source's leader epoch in the Copier's latest metadata
 	replaced    atomic.Bool  // in that metadata, the source has a new topic of this name
@@ -89,9 +89,7 @@ func (p *Partition) FirstSourceEnd() (offset int64, isKnown bool) {
 func (p *Partition) awaitsComparison() bool { return p.expectedHeader != nil || p.lostTailErr != nil }
 
 // StopMark returns the value that the topic setting mirrorconfig.TopicStopped should have for the partition. stored is its present
-// value. A mark other than "" tells later leaders not to trust the copy:
-//   - "diverged": the log differs from the source's.
-//   - "stale": the log lacks a tombstone or a transaction marker, or may lack one.
+// value. A mark other than "" tells later leaders not to trust the copy.
 func (p *Partition) StopMark(stored string) string {
 	mark := stored
 	var anyTime time.Time // the State does not depend on the time

@@ -9,9 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// This file keeps the status of a mirrored partition, which operators see. The source is the cluster from which the partition is
-// copied. A fetcher copies many partitions from one broker of the source, and records each event in the partition's progress value.
-
 // quietTime is how long the source may be silent before a partition that had all records counts as behind. A healthy source
 // responds within maxWait, the wait time of a fetch, even if it has no new records.
 const quietTime = 4 * maxWait
@@ -20,8 +17,8 @@ const quietTime = 4 * maxWait
 type progress struct {
 	mu          sync.Mutex
 	state       mirrorstatus.State
-	reason      string     // the error that has caused the state, or ""
-	sourceStart int64      // the source's log start offset
+	reason      string // the error that has caused the state, or ""
+	sourceStart int64
 	sourceEnd   int64      // the source's high watermark; -1 until it is known
 	firstEnd    int64      // sourceEnd after the first successful fetch; -1 until then
 	hadGap      bool       // a gap was appended since the last call of recordFetch
@@ -30,8 +27,7 @@ type progress struct {
 	beganAt     time.Time  // when this broker began to copy the partition
 	standstill  standstill // says whether the partition makes no progress, and why
 
-	// caughtUp knows when the partition last had all records. Incremental fetch responses leave out a partition that has caught up.
-	// So from begin to end, while caughtUp "holds", its time is that of the fetcher's last successful fetch.
+	// caughtUp knows when the partition last had all records.
 	caughtUp caughtUpClock
 }
 

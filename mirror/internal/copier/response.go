@@ -14,8 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// A fetcher fetches the partitions of one broker of a mirror's source cluster, in a fetch session (f.session). This file applies
-// a response to this broker's logs (the logs "here"), and decides which partitions stay in the session.
+// This file applies a fetch response to the logs here, and decides which partitions stay in the session.
 
 // parallelSyncs is how many partitions may wait for the disk at a time.
 const parallelSyncs = 16
@@ -42,13 +41,13 @@ func (f *fetcher) apply(ctx context.Context, resp *kmsg.FetchResponse) (bytes in
 	if f.conn.FetchesByName() {
 		all = f.dropRecreatedTopics(ctx, all) // without topic ids, the records could be from a new topic with the same name
 	}
-	f.activity.begin(awaitsAppend) // for reports on why a partition makes no progress
+	f.activity.begin(awaitsAppend)
 	f.appendParts(ctx, all)
 	for i := range all {
 		part := &all[i]
 		if part.hasAdvanced() {
 			bytes += int64(len(part.RecordBatches))
-			f.markServed(part.partition) // a new session will list it after the partitions that have waited longer for records
+			f.markServed(part.partition)
 			if largest == nil || len(part.RecordBatches) > len(largest.RecordBatches) {
 				largest = part
 			}
@@ -136,7 +135,6 @@ func (f *fetcher) planNextFetch(part *responsePart) {
 	if part.hasAdvanced() {
 		f.session.put(p) // the next request names the new offset
 	}
-	// The first fetch from a leader requests the last batch here again, to check that both logs match.
 	awaitsComparison := p.awaitsComparison()
 	hasGrown := part.log.EndOffset() != part.logEndBefore
 	sourceHasMore := part.logEndBefore < part.HighWatermark
@@ -152,8 +150,7 @@ func (f *fetcher) planNextFetch(part *responsePart) {
 		f.session.remove(p)
 		f.paused = append(f.paused, p)
 	case f.isSlow && p.fetchOffset > p.slowUntil:
-		// A slow fetcher has the partitions that the source reads from tiered storage. This partition has passed the offset slowUntil,
-		// and so returns to an ordinary fetcher.
+		// The partition has passed the offset slowUntil, and so returns to an ordinary fetcher.
 		p.slowUntil = 0
 		f.reassign(p)
 	}

@@ -76,7 +76,7 @@ func (c *Copier) recordFailure(p *Partition, err error) {
 		c.changes.Add(1)
 	}
 	switch {
-	case p.closed.Load(): // nothing to log
+	case p.closed.Load():
 	case state.NeedsOperator():
 		p.retryPause = longRetryWait
 		if changed && c.logLimit.Allow() {

@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A mirror fetches from its source cluster in fetch sessions. A response says nothing about the partitions ("members") that it
-// leaves out, so one of them may fall behind unnoticed. A fetcher therefore asks the source for their offsets in periodic "reviews".
+// A fetcher uses a fetch session. A response says nothing about the partitions ("members") that it leaves out, so one of them may
+// fall behind unnoticed. A fetcher therefore asks the source for their offsets in periodic "reviews".
 
 const (
 	// reviewInterval is how long a member may get nothing before its fetcher asks the source about it.
@@ -51,8 +51,7 @@ func (f *fetcher) review(ctx context.Context) error {
 }
 
 // refreshAndReassign asks the source for the offsets of these members. It removes from the session those that get an error, and those
-// that turn out to belong to the other fetcher. Each broker of the source has two: an ordinary one, and a slow one for the
-// partitions that it must read from tiered storage.
+// that turn out to belong to the broker's other fetcher, the slow or the ordinary one.
 func (f *fetcher) refreshAndReassign(ctx context.Context, members []*Partition) (removedAny bool, _ error) {
 	queries := make(map[protocol.TopicPartition]source.LogQuery, len(members))
 	for _, p := range members {

@@ -9,18 +9,15 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// A mirror copies the logs of another cluster, the source, batch by batch and with the same offsets. This file decides whether
-// the source's batches continue the log "here", in this cluster. It does no I/O. An error from source.Stop stops the copy of
-// a partition, and gives the operator the reason.
+// This file decides whether the source's batches continue the log "here", in this cluster. It does no I/O. An error from
+// source.Stop stops the copy of a partition, and gives the operator the reason.
 
-// tail is the end of a log here.
 type tail struct {
 	end   int64
 	epoch int32        // of the last record; −1 if it is unknown
 	last  record.Batch // the header of the last batch; nil if the disk has none
 }
 
-// divergedAt returns the error of two logs that differ.
 func divergedAt(format string, args ...any) error {
 	return source.Stop(mirrorstatus.Diverged, "%s; only this cluster has some records: keep them with gracchus mirror failover --topics, "+
 		"or give them up with gracchus mirror follow --discard", fmt.Sprintf(format, args...))

@@ -11,7 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// run is a sequence of whole batches from a mirror's source cluster that are appended together.
+// run is a sequence of whole batches that are appended together.
 type run struct {
 	batches   []byte
 	gaps      bool  // compaction has removed records before them or among them

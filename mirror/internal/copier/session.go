@@ -17,8 +17,7 @@ import (
 // ones cost nothing. The partitions in the session are called its members. A request with epoch 0 is "full": it names all
 // members, and starts a new session.
 //
-// A mirror uses it to fetch from a broker of another cluster, the "source". A Partition is the state of copying one partition. It
-// is "behind" if the source has said that it has further records.
+// A member is "behind" if the source has said that it has further records.
 type session struct {
 	id, epoch int32
 	members   map[protocol.TopicPartition]*Partition
@@ -146,7 +145,6 @@ func (s *session) request(maxBytes int32, wait time.Duration) *kmsg.FetchRequest
 // behind returns the members that lack records of the source. The one that has waited longest for records comes first.
 func (s *session) behind() []*Partition {
 	all := slices.DeleteFunc(s.list(), func(p *Partition) bool { return !p.isBehind() })
-	// servedTick is the value of a rising counter at the time when the partition last got records.
 	slices.SortFunc(all, func(a, b *Partition) int { return cmp.Compare(a.servedTick, b.servedTick) })
 	return all
 }

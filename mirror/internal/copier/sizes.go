@@ -2,8 +2,8 @@ package copier
 
 import "time"
 
-// A mirror fetches records from another cluster, the source. This file adapts how many bytes a fetch asks for. Kafka does not
-// shorten a response that it cannot serve, but sends no records at all. That happens in two cases:
+// This file adapts how many bytes a fetch asks for. Kafka does not shorten a response that it cannot serve, but sends no
+// records at all. That happens in two cases:
 //
 //   - The response would exceed a quota, and is "throttled".
 //   - The read from the source's tiered storage takes too long. That is a "miss".

@@ -7,9 +7,9 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 )
 
-// This file reacts to a "miss": a fetch response from a mirror's source cluster that lacks records which the source has. The usual
-// cause is that the source must read them from tiered storage. Such a read delays the whole response, and needs small fetches.
-// So the affected partitions move to a second fetcher for the same broker, the slow fetcher.
+// This file reacts to a "miss": a fetch response that lacks records which the source has. The usual cause is that the source must
+// read them from tiered storage. Such a read delays the whole response, and needs small fetches. So the affected partitions move
+// to a second fetcher for the same broker, the slow fetcher.
 //
 // A "member" is a partition in the fetch session. It is "unserved" if it is behind the source, and yet has got no records.
 // fetcher.reassign takes a member out of the session. The partition gets a fetcher again at its time dueAt: the slow one if its
@@ -34,7 +34,7 @@ func (f *fetcher) checkForMiss(ctx context.Context, a attempt, bytes int64) erro
 	// A member may have got no records simply because the response was full. So look for a miss only if the response clearly had
 	// room: it was empty, or it came after the whole wait with less than half of the bytes asked for.
 	var unserved []*Partition
-	timedOutWithRoom := a.took >= maxWait && bytes < a.askedBytes/2 // maxWait is how long the source may hold a fetch
+	timedOutWithRoom := a.took >= maxWait && bytes < a.askedBytes/2
 	if bytes == 0 || timedOutWithRoom {
 		unserved = f.unservedSince(a.tickBefore)
 	}
@@ -48,7 +48,7 @@ func (f *fetcher) checkForMiss(ctx context.Context, a attempt, bytes int64) erro
 
 // handleMiss reacts to a miss. The slow fetcher shrinks its fetches. The ordinary one moves unserved members to the slow fetcher.
 func (f *fetcher) handleMiss(ctx context.Context, a attempt, unserved []*Partition) error {
-	f.activity.setLastObstacle(sendsNothing) // for the status that operators see
+	f.activity.setLastObstacle(sendsNothing)
 	// After the reset, the next request lists all members. Its response then shows whether the first of them is at fault.
 	f.session.reset()
 	f.misses++

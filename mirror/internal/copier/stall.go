@@ -11,8 +11,8 @@ import (
 // This file detects stalled partitions: those that are behind the source, and whose high watermark here does not move. The
 // check has its own goroutine and looks only at the high watermarks, so it also detects stalls that no fetcher notices.
 //
-// A fetcher copies several partitions from a broker of the source cluster. It records what it does in an activity, from which the
-// check takes the reason for a stall. A partition that only waits for its turn at a busy fetcher stands still, but is not stalled.
+// It records what it does in an activity, from which the check takes the reason for a stall. A partition that only waits for its
+// turn at a busy fetcher stands still, but is not stalled.
 
 const (
 	// stallTime is how long a partition may be behind without committing a record.
@@ -55,14 +55,12 @@ func (a *activity) begin(stepReason string) time.Time {
 	return a.stepSince
 }
 
-// setLastObstacle records why an attempt has brought no records.
 func (a *activity) setLastObstacle(reason string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.lastObstacle = reason
 }
 
-// recordDelivery records that a partition has got records.
 func (a *activity) recordDelivery() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -116,7 +114,7 @@ func (p *progress) watch(now time.Time, committed, end int64) (stall string, cha
 		s.movedAt = later(s.movedAt, p.caughtUp.lastTime())
 	}
 	wasStalled := s.isStalled()
-	stillFor := now.Sub(later(s.movedAt, p.beganAt)) // p.beganAt is when this broker began to copy the partition
+	stillFor := now.Sub(later(s.movedAt, p.beganAt))
 	switch {
 	case stillFor < stallTime:
 		s.waitsFor = ""

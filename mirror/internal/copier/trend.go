@@ -14,9 +14,9 @@ const (
 	minTrendSpan = 10 * time.Second
 )
 
-// trend measures how fast a partition catches up with the cluster that it is copied from, during one connection. It samples
-// the lag at the start of each period, and compares the present lag with the sample before the last. So a result covers
-// between one and two periods. The samples are taken belatedly, without a timer, so idle partitions cost nothing.
+// trend measures how fast a partition catches up with the source, during one connection. It samples the lag at the start of
+// each period, and compares the present lag with the sample before the last. So a result covers between one and two periods.
+// The samples are taken belatedly, without a timer, so idle partitions cost nothing.
 type trend struct {
 	lag            int64     // the present lag, in offsets
 	older, newer   lagSample // at the starts of the previous period and of this one

@@ -19,8 +19,8 @@ const (
 	catchUpTimeout = 30 * time.Second
 )
 
-// verification checks that one compacted partition (the copy) lacks no tombstone or transaction marker of the source cluster.
-// The algorithm is in verify.Check, for which the methods of this type read both logs. The copying goes on meanwhile.
+// verification checks that a compacted copy lacks no tombstone or transaction marker of the source. The algorithm is in
+// verify.Check, for which the methods of this type read both logs. The copying goes on meanwhile.
 type verification struct {
 	*verifier
 	ctx         context.Context
@@ -83,7 +83,7 @@ func (v *verification) readCopy(offset int64) ([]byte, error) {
 		return nil, err
 	}
 	defer r.Release()
-	v.giveWay(v.ctx, r.Len) // pauses in favour of this broker's producers
+	v.giveWay(v.ctx, r.Len)
 	v.buffer, err = r.AppendTo(v.buffer[:0])
 	return v.buffer, err
 }

@@ -12,10 +12,8 @@ import (
 	"github.com/gracchus-mq/gracchus/mirror/internal/verify"
 )
 
-// A mirror copies partitions from another cluster, the source. Compaction there leaves gaps in the offsets. A gap is "doubtful" if
-// it might have held a tombstone or a transaction marker that was never copied. The copy could then keep a record that should be
-// deleted or aborted. A partition with such gaps has a "doubt" (doubt.go). Once the partition has caught up, this file compares
-// it with the source. That either ends the doubt, or shows that the copy is wrong ("stale").
+// Once a partition with a doubt (doubt.go) has caught up, this file compares it with the source. That either ends the doubt, or
+// shows that the copy is stale.
 
 // verifyPause is the time between two checks of whether a partition has caught up.
 const verifyPause = 100 * time.Millisecond
@@ -123,7 +121,6 @@ func (p *Partition) leaderOfOriginal(
 	return metadata.Leader(p.name, p.id)
 }
 
-// giveWay counts bytes that were read, and pauses now and then while this broker's producers are active.
 func (v *verifier) giveWay(ctx context.Context, bytes int) {
 	v.pacer.GiveWay(ctx, v.copier.Producers, &pacing.Transfer, pacing.Work{Bytes: bytes})
 }

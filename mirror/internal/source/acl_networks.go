@@ -61,7 +61,7 @@ func (c Config) askForNetworks(ctx context.Context, address string) (bool, error
 		return false, err
 	}
 	defer conn.Close()
-	if _, err := conn.Metadata(ctx, []string{}); err != nil { // checks the cluster id
+	if _, err := conn.Metadata(ctx, []string{}); err != nil {
 		return false, err
 	}
 	conn.versions[kmsg.ApiVersions] = firstApiVersionsWithFeatures

@@ -14,7 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// ACLs are the ACLs of topics, groups and transactional ids in the source, the cluster that a mirror copies.
+// ACLs are the ACLs of topics, groups and transactional ids in the source.
 type ACLs struct {
 	Usable map[acl.Binding]bool // the set of those that can be copied
 	// Unusable has the ACLs that this cluster cannot store or enforce. It maps the description of each to whether it restricts access,
@@ -99,6 +99,6 @@ func describeACLs(ctx context.Context, sendRequest sendFunc) (ACLs, error) {
 // cluster if its principal is no user but, say, a role.
 func isUsable(b acl.Binding) bool {
 	storable := zkmeta.CheckACLPattern(b.Pattern) == nil && utf8.ValidString(b.Principal.Name) && utf8.ValidString(b.Host)
-	isUser := b.Principal.Type == acl.Everyone.Type // Everyone is User:*
+	isUser := b.Principal.Type == acl.Everyone.Type
 	return storable && isUser
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// Bounds returns the log start offsets and high watermarks of some partitions in the source, the cluster that the mirror copies.
-// The keys of ids are the partitions. The values are their topic ids in this cluster, which equal the source's unless the topic
-// was deleted and created again there. That case, like any other error of a single partition, is reported in its Log.Err.
+// Bounds returns the log start offsets and high watermarks of some partitions in the source. The keys of ids are the partitions.
+// The values are their topic ids in this cluster, which equal the source's unless the topic was deleted and created again there.
+// That case, like any other error of a single partition, is reported in its Log.Err.
 func (c *Client) Bounds(ctx context.Context, ids map[protocol.TopicPartition]protocol.TopicID) (map[protocol.TopicPartition]Log, error) {
 	var topics []string
 	for tp := range ids {

@@ -15,8 +15,8 @@ import (
 )
 
 // checkedConn validates each response before the kgo client reads it, because kgo's decoder trusts the array lengths in a
-// response. The other end is a broker of the "source", the foreign cluster that a mirror copies from, and a false length could
-// exhaust this broker's memory. One goroutine may read while another one writes.
+// response. The other end is a broker of the source, and a false length could exhaust this broker's memory. One goroutine may
+// read while another one writes.
 type checkedConn struct {
 	net.Conn
 	sent   sync.Map    // the protocol.RequestHeader of each correlation id without a response

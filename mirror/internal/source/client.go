@@ -27,8 +27,8 @@ const (
 	retryTimeout = 2 * time.Second
 )
 
-// Client sends requests to the source, the cluster that a mirror copies. Call [Client.Metadata] first: it opens the connection
-// that the other methods need. Only one goroutine uses a client.
+// Client sends requests to the source. Call [Client.Metadata] first: it opens the connection that the other methods need. Only
+// one goroutine uses a client.
 type Client struct {
 	Config
 
@@ -38,7 +38,6 @@ type Client struct {
 	failed bool           // a request has failed, so connect reads the source's properties file again
 }
 
-// Close closes the connections.
 func (c *Client) Close() {
 	if c.client != nil {
 		c.client.Close()

@@ -43,8 +43,8 @@ var supportedVersions = map[kmsg.Key]struct{ lowest, highest int16 }{
 	kmsg.Fetch:                {lastFetchWithNames, firstFetchWithIDs},
 }
 
-// Conn is one connection to one broker of the source, the cluster that a mirror copies. It never reconnects. Once the method Metadata
-// has checked that the broker belongs to the right cluster, that stays true for as long as the Conn works. Only one goroutine uses it.
+// Conn is one connection to one broker of the source. It never reconnects. Once the method Metadata has checked that the broker
+// belongs to the right cluster, that stays true for as long as the Conn works. Only one goroutine uses it.
 type Conn struct {
 	cfg      Config
 	address  string
@@ -123,7 +123,6 @@ func (c *Conn) negotiate(ctx context.Context) error {
 	return nil
 }
 
-// Close closes the connection.
 func (c *Conn) Close() { c.wire.Close() }
 
 // RoundTrip returns the shortest time that a response has taken. It shows how distant the broker is.
@@ -176,7 +175,7 @@ var ErrRedirected = errors.New("the source's leader prefers another replica")
 
 // Fetch sends a fetch. The records in the response are valid until the next request.
 func (c *Conn) Fetch(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
-	req.ReplicaID = consumer // to the source, a mirror is an ordinary consumer
+	req.ReplicaID = consumer
 	resp, err := c.send(ctx, req)
 	if err != nil {
 		return nil, err

@@ -8,9 +8,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file helps to count the records that a mirror's source cluster has, and that we (this cluster) lack. When a topic is
-// "promoted", our copy ends, and the topic takes writes here. The source may then copy our new records in turn, and later take
-// writes again. The records that it has from us must not count.
+// This file helps to count the records that a mirror's source cluster has, and that we (this cluster) lack. After a promotion
+// here, the source may copy our new records in turn, and later take writes again. The records that it has from us must not
+// count.
 //
 // The leader epoch of a batch shows who wrote it. A copied batch keeps its epoch, and a cluster that copies raises its own epoch
 // far above the other's. For example, if our epoch is 100,007, the source's log may have these three parts:

@@ -9,9 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A mirror copies topics from another cluster, the source. "We" are this cluster. When a topic is "promoted", our copy ends, and the
-// topic takes writes here. The source may then copy from us in turn.
-
 // Watched describes a topic of this cluster for which Ends reads the end offsets at the source.
 type Watched struct {
 	ID         protocol.TopicID

@@ -12,8 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file reads groups and their offsets from the "source", the cluster that a mirror copies. A queue is a share group.
-
 const (
 	// lastOffsetFetchByName is the last version of OffsetFetch that has topic names instead of ids. The client sends no later one.
 	lastOffsetFetchByName = 9
@@ -23,8 +21,8 @@ const (
 // Group is a group of the source.
 type Group struct {
 	Name       string
-	Queue      bool // it is a share group
-	Streams    bool // it is a streams group
+	Queue      bool
+	Streams    bool
 	HasMembers bool
 	Unlisted   bool // ListGroups does not show it, but the source has group settings under this name
 }

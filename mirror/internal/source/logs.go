@@ -9,7 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// LogQuery asks a leader in a mirror's source cluster about the log of a partition. The mirror compares the answer with its copy.
+// LogQuery asks a leader of the source about the log of a partition. The mirror compares the answer with its copy.
 type LogQuery struct {
 	CurrentLeaderEpoch int32 // the leader refuses the query if it has another one
 	EndOfEpoch         int32 // the epoch whose end offset is wanted
@@ -40,7 +40,6 @@ const (
 	earliestLocal = -4
 )
 
-// consumer is the replica id in the requests of a consumer.
 const consumer = -1
 
 // offsetResult is one partition of a response.

@@ -15,9 +15,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// The "source" is the cluster from which a mirror copies topics into this cluster. A copied topic keeps the id of its original.
-// Stop(state, reason) makes an error that shows as that state in the mirror's status. Most other errors show as the state Retrying.
-
 // Metadata is what a source says about its brokers and topics.
 type Metadata struct {
 	ClusterID string

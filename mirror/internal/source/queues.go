@@ -9,8 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file reads the queues (share groups) of a mirror's source cluster. In place of a committed offset, a queue has a start
-// offset in each partition. A worker is a member of a queue.
+// In place of a committed offset, a queue has a start offset in each partition.
 
 // StartOffset converts a start offset, which has no leader epoch, to an Offset. The offset may be −1: Kafka reports that until
 // a worker has acknowledged a record of the partition.

@@ -13,10 +13,10 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
 )
 
-// Settings are the effective settings that a topic or a group has in a mirror's source cluster.
+// Settings are the effective settings that a topic or a group has at the source.
 type Settings struct {
 	Values  map[string]string  // only the settings that the mirror copies
-	Relay   bool               // it is a relay topic, whose records the source's brokers pass on to other topics
+	Relay   bool               // it is a relay topic
 	State   mirrorconfig.State // set if the topic takes part in a mirror at the source, for example as a copy itself
 	Own     bool               // at least one of the Values is set for the group itself, instead of being a default
 	Unknown []string           // the group's own settings that this cluster does not know; sorted
@@ -44,7 +44,7 @@ func (c *Client) Settings(ctx context.Context, topics []string) map[string]Setti
 	return c.describeSettings(ctx, kmsg.ConfigResourceTypeTopic, topics, requested, isCopied)
 }
 
-// QueueSettings returns the settings of each queue (share group).
+// QueueSettings returns the settings of each queue.
 func (c *Client) QueueSettings(ctx context.Context, queues []string) map[string]Settings {
 	return c.describeSettings(ctx, kmsg.ConfigResourceTypeGroupConfig, queues, nil, func(name, _ string) bool {
 		return groupconfig.IsSetting(name) && groupconfig.AppliesTo("share", name)

@@ -1,4 +1,5 @@
-// Package source reads the cluster from which a mirror copies, its source. It never writes there.
+// Package source reads the cluster from which a mirror copies, its source. It never writes there. Package mirror defines the
+// words of mirrors.
 package source
 
 import (
@@ -67,7 +68,7 @@ var (
 // the file have run together, or an address contains a password. Error messages quote such values, and a mirror's errors go to
 // the log and to clients, so the secret would leak.
 func hasMisplacedSecret(content []byte) bool {
-	values, _ := properties.Parse(content) // dialer.LoadFile reports syntax errors
+	values, _ := properties.Parse(content)
 	for name, value := range values {
 		if !secretName().MatchString(name) && secretText().MatchString(strings.TrimSpace(value)) {
 			return true

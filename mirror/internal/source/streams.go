@@ -12,11 +12,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// This file asks the source, the cluster that a mirror copies, which topics its Kafka Streams applications use. Each
-// application is a streams group (KIP-1071), and its topology names the topics.
+// This file asks the source which topics its Kafka Streams applications use.
 
 var (
-	// errHiddenTopics is an error that the mirror's status shows as the state Denied.
 	errHiddenTopics = Stop(mirrorstatus.Denied, "the source hides some topics of its topology from the mirror's user; "+
 		"allow it Read and DescribeConfigs on all of them, or leave the group out with --groups")
 	errNoTopology = errors.New("the source does not describe its topology")

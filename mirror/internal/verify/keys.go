@@ -10,15 +10,14 @@ import (
 type keyReader struct {
 	seeds           [2]maphash.Seed
 	share, shares   uint64
-	start           int64            // records below this offset are left out
-	maxMessageBytes int32            // the topic's max.message.bytes
+	start           int64 // records below this offset are left out
+	maxMessageBytes int32
 	compactor       record.Compactor // only decodes batches here
 }
 
 // key stands for a record's key. It is two hashes with different seeds, because 128 bits practically never collide.
 type key [2]uint64
 
-// keyedRecord is a record with a key.
 type keyedRecord struct {
 	offset   int64
 	key      key

@@ -6,9 +6,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// A mirror copies a compacted log from another cluster, the source. The source's compaction may remove a transaction's marker
-// before it is copied. In the copy, that transaction would stay open, or end with the marker of its producer's next transaction.
-// This file looks for such transactions, while the caller goes through both logs batch by batch.
+// The source's compaction may remove a transaction's marker before it is copied. In the copy, that transaction would stay open,
+// or end with the marker of its producer's next transaction. This file looks for such transactions, while the caller goes
+// through both logs batch by batch.
 //
 // Compaction removes a marker only after all batches of its transaction. So a marker is lost like this:
 //

@@ -1,5 +1,5 @@
 // Package verify decides whether the copy of a compacted partition has missed a tombstone or a marker that it needs. It does no
-// I/O of its own.
+// I/O of its own. Package mirror defines the words of mirrors.
 //
 // A log cleaner removes a tombstone only after the older records of its key, and a transaction marker only after the batches
 // of its transaction. Suppose that a key has a value at offset 5 and a tombstone at 9. If the source has removed the tombstone, it
@@ -46,8 +46,8 @@ type Check struct {
 	// open at such an offset may have lost its marker.
 	DoubtfulResponseIn func(from, to int64) bool
 
-	MaxMessageBytes int32 // the topic's max.message.bytes
-	MaxKeys         int   // the most suspects in memory; with more, Run checks the keys in several passes
+	MaxMessageBytes int32
+	MaxKeys         int // the most suspects in memory; with more, Run checks the keys in several passes
 }
 
 // Run returns nil if each key has the right last record, and each transaction has its marker. The error may wrap ErrStale.
