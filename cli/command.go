@@ -52,7 +52,7 @@ func Command() *cobra.Command {
 		// main prints errors on one line. Cobra prints the help only on request.
 		SilenceErrors: true, SilenceUsage: true,
 	}
-	root.CompletionOptions.DisableDefaultCmd = true // manual.CompletionCommand replaces it
+	root.CompletionOptions.DisableDefaultCmd = true
 	produce := records.ProduceCommand()
 	addGroup(root, "Run and test brokers", server.StartCommand(), local.Command(), fault.Command(), server.ZooKeeperCommand())
 	addGroup(root, "Write and read records", produce, records.ConsumeCommand())
@@ -126,13 +126,13 @@ func printVersion(cmd *cobra.Command) {
 
 // Fail prints the error of a command on one line, and returns the program's exit code.
 func Fail(out io.Writer, err error) int {
-	err = cmdline.MarkUnknownCommand(err) // gives an unknown command the exit code of a usage error
+	err = cmdline.MarkUnknownCommand(err)
 	var withCode *exit.Error
 	if !errors.As(err, &withCode) {
 		withCode = &exit.Error{Code: exit.Failed, Err: err}
 	}
 	if withCode.Err != nil { // nil means that the command has printed everything itself
-		message := connect.RewordMissingRequest(text.OneLine(err)) // rewords kgo's error for a request that a broker does not know
+		message := connect.RewordMissingRequest(text.OneLine(err))
 		fmt.Fprintln(out, "gracchus:", output.Printable(message))
 	}
 	return withCode.Code

@@ -121,7 +121,6 @@ func (n *Node) awaitEnd() {
 	n.process = nil
 }
 
-// allProperties returns the properties of the node's broker.
 func (n *Node) allProperties() map[string]string {
 	all := merged(map[string]string{"log.dirs": "/a"}, MemberProperties(int(n.ID)), n.properties)
 	if n.cluster.embedded {

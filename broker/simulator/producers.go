@@ -7,8 +7,6 @@ import (
 	"time"
 )
 
-// This file has the functions for several producers.
-
 // EndOf returns the offset after the last acknowledged record of a partition. Its log must not end earlier.
 func EndOf(producers []*Producer, partition int32) (end int64) {
 	for _, pr := range producers {

@@ -19,7 +19,6 @@ import (
 // This file has the functions for a test that only needs a cluster. Each waits until the cluster is ready, and fails the
 // test otherwise. Only the goroutine of the test may call them.
 
-// shownLogLines is how much of the brokers' log a failed test shows.
 const shownLogLines = 200
 
 // Start starts a cluster, by default of one broker. Call it inside synctest.Test. It returns when clients can use all

@@ -17,7 +17,6 @@ func CreateTopicWithReplicas(t testing.TB, c *kgo.Client, replicas int16, name s
 	sendCreateTopic(t, c, req)
 }
 
-// createTopicRequest returns a request for one topic. The caller adds its partitions.
 func createTopicRequest(name string, configs map[string]string) *kmsg.CreateTopicsRequest {
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic = name

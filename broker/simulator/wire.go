@@ -17,8 +17,8 @@ import (
 // Wire is a client's connection to a broker. One goroutine uses it.
 type Wire struct {
 	process *simnet.Process
-	login   func(context.Context, net.Conn) (net.Conn, error) // see Cluster.Login
-	conn    net.Conn                                          // nil while there is none
+	login   func(context.Context, net.Conn) (net.Conn, error)
+	conn    net.Conn // nil while there is none
 	broker  int32
 	id      int32
 	pending []int32 // of requests that wait for their response

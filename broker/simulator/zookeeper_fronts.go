@@ -9,8 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
 )
 
-// FrontCount is the number of fronts. A front is a further listener of the one server, on a host of its own. To a
-// broker it looks like a server of an ensemble.
+// FrontCount is the number of fronts.
 const FrontCount = 3
 
 // FrontHost returns the name of a front's host. The first front has the number 0.

@@ -12,8 +12,8 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/authlimit"
 )
 
-// This file decides who may use the broker's HTTP port, which serves metrics, health checks and the web console. A request from
-// another host needs HTTPS for passwords, and for the console unless OpenConsole is set. A request from this host does not.
+// A request from another host needs HTTPS for passwords, and for the console unless OpenConsole is set. A request from this
+// host does not.
 
 // ErrStarting is the error of [Config.Login] while the broker does not know its users yet.
 var ErrStarting = errors.New("the broker is starting and does not know its users yet")
@@ -77,7 +77,7 @@ func (s *Server) authenticate(w http.ResponseWriter, r *http.Request) bool {
 
 // checkPassword checks a password within the limit for failures.
 func (s *Server) checkPassword(ctx context.Context, client, user, password string) error {
-	end, err := s.attempts.Begin(ctx, client) // fails after too many failures; end reports the result of this attempt
+	end, err := s.attempts.Begin(ctx, client)
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (s *Server) serveConsole(w http.ResponseWriter, r *http.Request) {
 	console := s.console.Load()
 	needsHTTPS := r.TLS == nil && !s.Trusts(r)
 	isReading := r.Method == http.MethodGet || r.Method == http.MethodHead
-	servesHTTPS := s.tls.Load() != nil // on the same port
+	servesHTTPS := s.tls.Load() != nil
 	canRedirect := servesHTTPS && isReading && r.Host != ""
 	switch {
 	case needsHTTPS && canRedirect:

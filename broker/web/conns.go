@@ -7,8 +7,6 @@ import (
 	"time"
 )
 
-// This file limits the connections of the broker's HTTP port, and the requests that it handles at a time.
-
 const (
 	// maxConnections bounds the open connections. A browser has up to six.
 	maxConnections = 256
@@ -16,7 +14,6 @@ const (
 	maxRequests = maxConnections / 2
 )
 
-// listener accepts connections for the HTTP server.
 type listener struct {
 	net.Listener
 	server *Server

@@ -9,8 +9,7 @@ import (
 	"runtime/debug"
 )
 
-// handler returns the handler of all HTTP requests: metrics, health checks and the web console. The wrapper s.protected demands
-// a login if the settings ask for one. The function serve turns a method of Health into a handler.
+// handler returns the handler of all HTTP requests: metrics, health checks and the web console.
 func (s *Server) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/metrics", s.protected(s.serveMetrics))

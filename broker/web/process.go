@@ -16,7 +16,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
-// processStart is approximately when this process started.
 var processStart = time.Now()
 
 // WriteProcess writes the metrics of this process and of Go's runtime. They are the same as those of Prometheus' Go library,

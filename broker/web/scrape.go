@@ -21,9 +21,8 @@ const (
 	scrapeTime = 20 * time.Second
 )
 
-// serveMetrics serves a scrape, a request for all metrics. It streams the response instead of building it in
-// memory first. With 10,000 partitions it has more than 20 MB, and allocating that much would start the garbage
-// collector, which delays requests.
+// serveMetrics serves a scrape. It streams the response instead of building it in memory first. With 10,000 partitions it has
+// more than 20 MB, and allocating that much would start the garbage collector, which delays requests.
 func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	select {
 	case s.scrapes <- struct{}{}:

@@ -38,7 +38,7 @@ const (
 // Config has what the port needs.
 type Config struct {
 	Settings config.Web
-	Identity Identity // tells this broker from others on the same host
+	Identity Identity
 	// Listen opens a socket at host:port.
 	Listen  func(ctx context.Context, address string) (net.Listener, error)
 	Metrics *metrics.Registry
@@ -70,7 +70,7 @@ type Server struct {
 // New returns the port. It opens nothing.
 func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, serving: make(chan struct{}), scrapes: make(chan struct{}, maxScrapes), connections: newConnections()}
-	s.SetNames() // begins with only the configured names
+	s.SetNames()
 	s.http = &http.Server{
 		Handler:           s.handler(),
 		ReadHeaderTimeout: headerTimeout,

@@ -129,7 +129,7 @@ func addACLs(cmd *cobra.Command, c *connect.Flags, acls []admin.ACL) error {
 		review = admin.ReviewACLs(ctx, cl.Client.Client, cl.BootstrapFirst(), acls, noRemovals)
 		printWarnings(cmd, review)
 		if review.Lockout != admin.NoLockout {
-			return nil // ask below
+			return nil
 		}
 		return create(ctx, cl)
 	})
@@ -137,7 +137,7 @@ func addACLs(cmd *cobra.Command, c *connect.Flags, acls []admin.ACL) error {
 		return err
 	}
 	if review.Lockout == admin.NoLockout {
-		return nil // the ACLs were created above
+		return nil
 	}
 	agreed, _ := cmd.Flags().GetBool("yes") // addCommand has added the flag
 	if remedy := review.Remedy(); remedy != "" && !agreed {

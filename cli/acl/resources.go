@@ -12,7 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// resourceFlags has the flags that name resources.
 type resourceFlags struct {
 	topics, groups, transactionalIDs, tokens []string
 	cluster                                  bool
@@ -34,7 +33,6 @@ func (r *resourceFlags) addTo(cmd *cobra.Command, defaultPattern string) {
 	flags.StringVar(&r.pattern, "resource-pattern-type", defaultPattern, usage)
 }
 
-// resource is one resource of an ACL.
 type resource struct {
 	kind kmsg.ACLResourceType
 	name string

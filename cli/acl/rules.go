@@ -15,7 +15,6 @@ import (
 // This file turns the flags of "gracchus acl" into ACLs and filters. Most flags may be repeated, and the result is every
 // combination of a "subject" (who, from which host, allowed or denied) with a "grant" (which operation on which resource).
 
-// ruleFlags has the flags of "acl add" and "acl remove".
 type ruleFlags struct {
 	resourceFlags
 	allow, deny, allowHosts, denyHosts []string

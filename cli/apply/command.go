@@ -1,4 +1,8 @@
-// Package apply has the command "apply". Package admin/declared makes its plan.
+// Package apply has the command "apply", which makes a cluster (the target) match a YAML file. Package admin/declared makes the
+// plan of the differences. A plan is a sequence of steps, and the changes within a step do not depend on each other. A run
+// carries out one plan.
+//
+// The packages share and relay define the words of queues and relay topics.
 package apply
 
 import (
@@ -75,7 +79,6 @@ With --check, 10 means that the cluster differs.`,
 		case o.export && (len(args) > 0 || hasOtherOption):
 			return exit.Usagef("--export takes no file and changes nothing; write gracchus apply --export > FILE")
 		case o.export:
-			// withTarget connects to the cluster, which is the target. t.call applies --timeout.
 			return withTarget(cmd, c, func(t target) error {
 				return t.call(cmd.Context(), func(ctx context.Context) error { return export(ctx, cmd, t) })
 			})
@@ -113,10 +116,10 @@ func load(cmd *cobra.Command, name string) (*declared.File, error) {
 
 // export prints the file that describes the cluster as it is.
 func export(ctx context.Context, cmd *cobra.Command, t target) error {
-	ctx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr()) // erase removes the progress line; call it before other output
+	ctx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
 	defer erase()
 	var cluster *declared.Cluster
-	err := admin.AwaitCoordinator(ctx, func() (err error) { // retries while a group has no coordinator
+	err := admin.AwaitCoordinator(ctx, func() (err error) {
 		cluster, err = declared.ReadAll(ctx, t.Client.Client)
 		return err
 	})
@@ -141,7 +144,7 @@ func (o options) apply(cmd *cobra.Command, t target, file *declared.File) error 
 	notes := afterErase{cmd.ErrOrStderr(), erase}
 	makePlan := t.plan
 	if o.execute {
-		makePlan = t.settledPlan // first waits until the brokers agree on the ACLs, so that the plan is not based on a lagging one
+		makePlan = t.settledPlan
 	}
 	plan, err := makePlan(ctx, file)
 	if err == nil && o.execute && plan.Changes() > 0 {
@@ -159,7 +162,7 @@ func (o options) apply(cmd *cobra.Command, t target, file *declared.File) error 
 	}
 	risk := lossError(plan)
 	switch {
-	case !plan.Differs(): // it has neither changes nor refusals
+	case !plan.Differs():
 		fmt.Fprintln(notes, "The cluster is as the file says.")
 		return nil
 	case o.check:
@@ -185,7 +188,7 @@ func (o options) apply(cmd *cobra.Command, t target, file *declared.File) error 
 		return nil
 	}
 	erase()
-	if err := cmdline.ConfirmLockout(cmd, plan.Lockout); err != nil { // asks if the ACLs would lock out the brokers or this user
+	if err := cmdline.ConfirmLockout(cmd, plan.Lockout); err != nil {
 		return err
 	}
 	r.warnOfUnreachable()
@@ -212,7 +215,6 @@ func flagsToExecute(plan *declared.Plan) string {
 	return flags
 }
 
-// maxNames limits the names in an error.
 const maxNames = 5
 
 // lossError returns an error if a plan needs --allow-data-loss.
@@ -231,7 +233,6 @@ func lossError(plan *declared.Plan) error {
 	return nil
 }
 
-// afterErase is a writer that erases the progress line from the terminal before each write.
 type afterErase struct {
 	out   io.Writer
 	erase func()

@@ -15,7 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// verifyResult checks the result of a run of "gracchus apply", which has changed the cluster step by step to match a YAML file.
+// verifyResult checks the result of a run.
 //
 // It first waits a few seconds until all brokers pass lastStepChecks, and so show the changes of the last step. If a broker lags,
 // that alone only causes a warning, because no further step depends on it. Then verifyResult makes a new plan from the file, which

@@ -14,16 +14,12 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
-// A run is one execution of "gracchus apply", which makes a cluster match a file. r.plan lists the changes for that. This file
-// creates the plan's topics and partitions.
-
 // create creates a batch of the plan's new topics, or only validates them.
 func (r *run) create(ctx context.Context, topics []declared.NewTopic, validateOnly bool) error {
 	var names []string
 	for _, n := range topics {
 		names = append(names, n.Name)
 	}
-	// mutate calls the function with all names first, and then again with those that the controller could not create yet.
 	return r.mutate(ctx, names, validateOnly, func(ctx context.Context, names []string) (admin.Mutation, error) {
 		batch := lists.Filter(topics, func(n declared.NewTopic) bool { return slices.Contains(names, n.Name) })
 		if validateOnly {
@@ -41,9 +37,9 @@ func (r *run) create(ctx context.Context, topics []declared.NewTopic, validateOn
 	})
 }
 
-// withNewTargets prepares a batch for a validation. A relay topic passes its records on to other topics, its targets, and the
-// brokers refuse it if a target is missing. A validation creates nothing, so a new target must be in the same request.
-// withNewTargets finds such targets among all new topics, and puts them in front of the batch.
+// withNewTargets prepares a batch for a validation. The brokers refuse a relay topic if one of its targets is missing. A
+// validation creates nothing, so a new target must be in the same request. withNewTargets finds such targets among all new
+// topics, and puts them in front of the batch.
 func withNewTargets(batch, all []declared.NewTopic) []declared.NewTopic {
 	missingTargets := map[string]bool{} // the topics that the batch refers to, but does not have
 	for _, n := range batch {
@@ -87,7 +83,6 @@ func (r *run) buildRequestTopic(
 	return topic, nil
 }
 
-// addPartitions adds partitions, or only validates that.
 func (r *run) addPartitions(ctx context.Context, topics []declared.TopicChange, validateOnly bool) error {
 	var names []string
 	counts := map[string]int{}

@@ -17,9 +17,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
 
-// "gracchus apply" makes the cluster match a file. The plan of the differences is a sequence of steps, and the changes within a
-// step do not depend on each other. This file carries out the steps. A "queue" is a share group.
-
 // These limit the size of a request, so that it ends within --timeout even if a broker is far from ZooKeeper.
 const (
 	aclsPerRequest   = 1000
@@ -31,9 +28,9 @@ const (
 // run carries out one plan. The embedded target makes it a kmsg.Requestor. The target's Client wraps a *kgo.Client, so functions that
 // need a *kgo.Client get r.Client.Client.
 type run struct {
-	target // the cluster
-	plan   *declared.Plan
-	notes  io.Writer // standard error; it erases the progress line before each write
+	target
+	plan  *declared.Plan
+	notes io.Writer // standard error; it erases the progress line before each write
 
 	hasNewRules bool     // the run has changed the rules for topics
 	toldOfQuota bool     // the user has been told that the run waits for a quota

@@ -21,8 +21,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
 
-// target is the cluster to which "gracchus apply" applies a file. The file declares what the cluster shall have, such as
-// topics and ACLs, and a plan lists the changes that are needed for that.
+// target is the cluster to which a file is applied.
 type target struct {
 	connect.Cluster
 	timeout time.Duration // limits each request, and each wait for the brokers
@@ -55,7 +54,6 @@ func withTarget(cmd *cobra.Command, c *connect.Flags, action func(target) error)
 	return exit.Classify(result)
 }
 
-// plan reads the cluster's state, and compares it with the file.
 func (t target) plan(ctx context.Context, file *declared.File) (*declared.Plan, error) {
 	var cluster *declared.Cluster
 	err := t.call(ctx, func(ctx context.Context) error {
@@ -82,7 +80,7 @@ func (t target) settledPlan(ctx context.Context, file *declared.File) (*declared
 			return nil, err
 		}
 		// No change has been applied yet, so the plan has at most one check: that each broker has the ACLs on which the plan is based.
-		differing := 0 // the brokers that respond, and have other ACLs
+		differing := 0
 		responding := len(t.brokers)
 		for _, check := range plan.Expected().Checks() {
 			// Ask returns an error for each broker that fails the check. e.Lacks names what differs, or is "" if the request failed.
@@ -103,7 +101,6 @@ func (t target) settledPlan(ctx context.Context, file *declared.File) (*declared
 	}
 }
 
-// comparePause is the time between two comparisons of the cluster with the file.
 const comparePause = 50 * time.Millisecond
 
 // call runs an action within --timeout, and explains its error.

@@ -16,7 +16,6 @@ import (
 //
 // A broker that falls silent later is different: something has gone wrong, so it stops the run.
 
-// unreachablePause is the time that an unreachable broker gets to learn of a step.
 const unreachablePause = 2 * time.Second
 
 // findUnreachable returns those of the brokers that do not respond. It waits as long as the client does for a first response, because
@@ -33,7 +32,6 @@ func (t target) findUnreachable(ctx context.Context, brokers []int32) (unreachab
 	return unreachable
 }
 
-// warnOfUnreachable says what the run does not check.
 func (r *run) warnOfUnreachable() {
 	if len(r.unreachable) > 0 {
 		output.Warn(r.notes, fmt.Sprintf("%s cannot be reached from here, so the command cannot check that the changes arrive there; "+

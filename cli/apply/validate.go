@@ -16,12 +16,9 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// gracchus apply makes a cluster match a file. r.plan has the changes that this takes. The functions here let the brokers
-// validate these changes before the first one is made. A "denial" is an authorization error. A run embeds a Kafka client, so r
-// itself can send requests.
-
 // validateAndOrder asks the brokers whether they would accept the plan, and returns its steps in the order in which to run them.
-// A denial is only a warning if the file grants this user rights that the plan needs. The steps then begin with these ACLs.
+// An authorization error is only a warning if the file grants this user rights that the plan needs. The steps then begin with
+// these ACLs.
 func (r *run) validateAndOrder(ctx context.Context) ([]declared.Step, error) {
 	if r.plan.ChangesACLs() {
 		if err := r.call(ctx, r.checkMayChangeACLs); err != nil {
@@ -30,7 +27,7 @@ func (r *run) validateAndOrder(ctx context.Context) ([]declared.Step, error) {
 	}
 	err := r.validate(ctx)
 	if !admin.IsDenial(err) { // success, or a failure that no ACL can mend
-		return r.plan.Order(nil), err // nil: no ACLs have to be moved to the front
+		return r.plan.Order(nil), err
 	}
 	grantsForThisUser := r.plan.OwnGrants()
 	if len(grantsForThisUser) == 0 {
@@ -55,8 +52,8 @@ func (r *run) validate(ctx context.Context) error {
 	const validateOnly = true
 	var denial error
 	var requests []request
-	// add queues a check for the call of send below, which stops at the first error. A denial must not stop the other checks, so
-	// the queued function returns nil for it, and keeps the first one in the variable denial.
+	// add queues a check for the call of send below, which stops at the first error. An authorization error must not stop the
+	// other checks, so the queued function returns nil for it, and keeps the first one in the variable denial.
 	add := func(check request) {
 		requests = append(requests, func(ctx context.Context) error {
 			err := check(ctx)
@@ -106,9 +103,9 @@ func (r *run) validate(ctx context.Context) error {
 
 // validateSettings asks the brokers whether they would accept the settings of topics.
 //
-// A relay topic forwards its records to target topics, which its settings name. The brokers refuse a target that does not exist
-// yet, although the plan will create it. They use the same error code as for any invalid value. Such a relay topic is
-// therefore validated a second time, without the settings that name new targets.
+// The brokers refuse a relay topic's target that does not exist yet, although the plan will create it. They use the same error
+// code as for any invalid value. Such a relay topic is therefore validated a second time, without the settings that name new
+// targets.
 func (r *run) validateSettings(ctx context.Context, topics []declared.TopicChange) error {
 	const validateOnly = true
 	errs, err := admin.AlterAll(ctx, r, configChanges(topics), validateOnly)
@@ -133,7 +130,7 @@ func (r *run) validateSettings(ctx context.Context, topics []declared.TopicChang
 	return r.validateSettings(ctx, again)
 }
 
-// validateQueue checks the settings of a queue (a share group), and that the user may read the topics that the plan adds to it.
+// validateQueue checks the settings of a queue, and that the user may read the topics that the plan adds to it.
 func (r *run) validateQueue(ctx context.Context, q declared.QueueChange) error {
 	set, remove := q.Settings.Split()
 	err := queues.Validate(ctx, r.Client.Client, q.Name, set, remove)

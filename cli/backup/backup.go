@@ -1,4 +1,4 @@
-// Package backup has the commands "backup" and "restore".
+// Package backup has the commands "backup" and "restore". Package broker/backup/review defines the words of a restore.
 package backup
 
 import (

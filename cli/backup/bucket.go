@@ -18,14 +18,12 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// bucketOptions are the flags of gracchus restore --from-bucket.
 type bucketOptions struct {
 	bucketrestore.Options
 	chosen bool     // --from-bucket is given
 	counts []string // the values of --partitions, each TOPIC=N
 }
 
-// add adds the flags to cmd.
 func (o *bucketOptions) add(cmd *cobra.Command) {
 	flags := cmdline.WithJSON(cmd).Flags()
 	flags.Lookup("json").Usage = "with --from-bucket: print the plan as JSON"
@@ -63,11 +61,10 @@ func (o *bucketOptions) check(cmd *cobra.Command) error {
 	return nil
 }
 
-// restoreFromBucket brings back tiered topics from the bucket that has their remote segments. bucketrestore.Run does the work,
-// and calls the three functions that are set here: to report progress, to show its plan, and to ask before it writes.
+// restoreFromBucket brings back tiered topics from the bucket that has their remote segments.
 func restoreFromBucket(cmd *cobra.Command, settings *config.Settings, o bucketrestore.Options) error {
 	out := cmd.ErrOrStderr()
-	ctx, erase := output.ShowProgress(cmd.Context(), out) // erase removes the progress line, so that other output can follow
+	ctx, erase := output.ShowProgress(cmd.Context(), out)
 	o.Progress = func(sentence string) {
 		erase()
 		fmt.Fprintln(out, output.Printable(sentence))

@@ -19,7 +19,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// restoreOptions are the flags of gracchus restore.
 type restoreOptions struct {
 	fromLogs, pending      bool
 	dirs, confirm, discard []string
@@ -130,7 +129,7 @@ An interrupted restore can be repeated. No broker starts before it is complete.`
 			case o.fromLogs:
 				return rebuild(ctx, cmd, settings, o.dirs)
 			}
-			return reviewRestore(ctx, cmd, settings, o) // --pending, --confirm or --discard
+			return reviewRestore(ctx, cmd, settings, o)
 		},
 	}
 	flags.Add(cmd)

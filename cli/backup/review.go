@@ -16,10 +16,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// A backup is older than the logs on the brokers' disks. After a restore, a topic whose logs may not fit the restored state waits
-// for the operator's decision, and loses no record meanwhile. --confirm accepts the restored state of a topic. --discard deletes
-// its "stray" logs: those that are on the disks, but not in the backup. --pending lists the topics that wait.
-
 // pendingActions has the advice for each kind of topic that waits for a decision after a restore.
 var pendingActions = map[diagnose.PendingKind]string{
 	diagnose.StrayLogs:      "--from-logs or --discard",
@@ -46,7 +42,7 @@ func reviewRestore(ctx context.Context, cmd *cobra.Command, settings *config.Set
 	var before []broker.PendingTopic
 	if len(o.confirm) > 0 {
 		var err error
-		if before, err = broker.ReviewRestore(ctx, settings, nil, nil, cmdline.ErrorLog()); err != nil { // no decisions: only reads
+		if before, err = broker.ReviewRestore(ctx, settings, nil, nil, cmdline.ErrorLog()); err != nil {
 			return err
 		}
 	}
@@ -54,8 +50,8 @@ func reviewRestore(ctx context.Context, cmd *cobra.Command, settings *config.Set
 	if err != nil {
 		return err
 	}
-	// LostQueue means that a topic's queues (share groups) have no settings, perhaps only because the backup lacks them. Warn if
-	// the operator has confirmed such a topic.
+	// LostQueue means that a topic's queues have no settings, perhaps only because the backup lacks them. Warn if the operator
+	// has confirmed such a topic.
 	for _, p := range before {
 		if p.Check == string(diagnose.LostQueue) && slices.Contains(o.confirm, p.Topic) {
 			fmt.Fprintf(cmd.ErrOrStderr(), "warning: topic %s has %s. They now work with the brokers' defaults: rejected records are dropped, "+

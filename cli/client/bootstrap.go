@@ -84,7 +84,7 @@ func (c *Config) chooseServer(ctx context.Context) (server string, late []string
 
 // ping tries a server with a temporary client. That client lacks the command's options, which could make it join a group.
 func (c *Config) ping(ctx context.Context, server string) error {
-	b := newBrokers(c, []string{server}, nil) // no server is late
+	b := newBrokers(c, []string{server}, nil)
 	k, err := c.open(ctx, b, nil)
 	if err != nil {
 		return err

@@ -19,8 +19,8 @@ import (
 
 // brokers opens the connections of one client, and remembers which brokers could not be reached. It is safe for concurrent use.
 //
-// A "frozen" broker accepts connections but does not respond. It must not block a command, so each new connection has a
-// time limit for its first response. The function isSilence recognizes the error with which such a connection then fails.
+// A frozen broker must not block a command, so each new connection has a time limit for its first response. The function
+// isSilence recognizes the error with which such a connection then fails.
 type brokers struct {
 	cfg    *Config
 	client *kgo.Client
@@ -167,7 +167,6 @@ func (b *brokers) isRemoved(address string) bool {
 	return !slices.ContainsFunc(metadata.Brokers, func(broker kmsg.MetadataResponseBroker) bool { return admin.Address(broker) == address })
 }
 
-// bootstrapServer returns the client's bootstrap server.
 func (b *brokers) bootstrapServer() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()

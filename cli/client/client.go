@@ -1,4 +1,7 @@
 // Package client connects the program's commands to a cluster. It needs only the requests of Kafka 0.11.
+//
+// A broker is frozen if it accepts connections but does not respond. A partition waits while it serves no clients, because its
+// leader may have lost records and must first compare its log with those of other replicas.
 package client
 
 import (
@@ -97,7 +100,7 @@ var errKeepsLoading = errors.New("a coordinator keeps loading")
 // Explain adds the probable cause to the error of a request. It looks for three causes:
 //   - The brokers have lost ZooKeeper.
 //   - A broker cannot be reached. The error names its address, which the cluster has given and the user may never have seen.
-//   - Partitions "wait": they serve no clients until their replicas have compared their logs.
+//   - Partitions wait.
 //
 // Explain looks for waiting partitions only if no broker has lost ZooKeeper. It names them in place of an unreachable broker.
 // If nothing explains a coordinator that is loading, it points to "gracchus doctor".
@@ -112,7 +115,7 @@ func (cl *Client) Explain(err error) error {
 	if !mayComeFromWait(err) || !cl.brokersAreHealthy() {
 		return explained
 	}
-	if waits := cl.cfg.describeWaits(); waits != "" { // asks the brokers about their partitions
+	if waits := cl.cfg.describeWaits(); waits != "" {
 		// The text leaves out an unreachable broker, so it begins with the plain err. errors.As still finds both causes.
 		text := fmt.Sprintf("%v; the cause may be %s", err, waits)
 		return &explain.Error{Text: text, Err: errors.Join(explained, errWaits)}
@@ -131,7 +134,6 @@ func (cl *Client) brokersAreHealthy() bool {
 	return z.brokersResponded && !z.isLost()
 }
 
-// isOneOf reports whether an error wraps one of these causes.
 func isOneOf(err error, causes ...error) bool {
 	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 }

@@ -13,9 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
-// A leader that may have lost records must compare its log with those of other replicas before it serves clients. Until
-// these replicas respond, the partition "waits". No error code tells a client so. After a request has failed, the code in
-// this file therefore asks the brokers about waiting partitions, to explain the failure.
+// No error code tells a client that a partition waits. After a request has failed, the code in this file therefore asks the
+// brokers about waiting partitions, to explain the failure.
 
 // errWaits marks an error whose text names the waiting partitions.
 var errWaits = errors.New("partitions wait for replicas")

@@ -18,7 +18,6 @@ type zooKeeperState struct {
 	lossMessage      string // says which broker has lost ZooKeeper, and what to do; "" if none has
 }
 
-// isLost reports whether a broker has said that it has lost ZooKeeper.
 func (z zooKeeperState) isLost() bool { return z.lossMessage != "" }
 
 // mayLackZooKeeper reports whether err is one of the errors that a client gets when the brokers have lost ZooKeeper.

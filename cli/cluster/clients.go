@@ -73,7 +73,7 @@ func printClients(cmd *cobra.Command, list *clients.List) error {
 	out := cmd.OutOrStdout()
 	err := cmdline.PrintResult(cmd, showClients(list), func() error {
 		width := output.NewTable(out).Width
-		if width == 0 { // the output is not a terminal
+		if width == 0 {
 			return printClientRows(out, list)
 		}
 		return printClientsForPeople(out, list, width)

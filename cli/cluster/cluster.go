@@ -1,5 +1,7 @@
 // Package cluster has the command "cluster", and the commands of "topic" that move replicas. A move is the reassignment of a
-// partition. Package moves reads the cluster's state and carries out moves, and its package plan chooses them.
+// partition. Package moves reads the cluster's state and carries out moves, and its package plan chooses them. ¶ A partition
+// waits if its leader may have lost records, and must first compare its log with those of the other replicas. Package storage
+// defines the words of damage, and package cluster/election those of losses.
 package cluster
 
 import (
@@ -96,7 +98,7 @@ func describeCluster(ctx context.Context, cmd *cobra.Command, cl moves.Cluster) 
 		if b.Err != nil {
 			const noBrokerMessage = ""
 			warning := explain.For(b.Err, noBrokerMessage, "the sizes of broker %d", b.ID).Error()
-			output.Warn(cmd.ErrOrStderr(), connect.RewordMissingRequest(warning)) // rewords kgo's text about a broker that is too old
+			output.Warn(cmd.ErrOrStderr(), connect.RewordMissingRequest(warning))
 			continue
 		}
 		d.Bytes = new(int64)

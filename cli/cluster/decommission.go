@@ -43,14 +43,11 @@ of topics no longer wait for the broker afterwards.
 			ids = append(ids, int32(id))
 		}
 		deletions := &leavingDeletions{brokers: ids, notes: cmd.ErrOrStderr()}
-		// flags.run calls the job's prepare, plan and announce, starts the moves, and then calls detach or check.
 		return flags.run(cmd, c, moveJob{
 			prepare: func(ctx context.Context, cl moves.Cluster, s *moves.State) error {
 				if err := checkNoZooKeeper(ctx, cmd, cl, s, ids); err != nil {
 					return err
 				}
-				// A partition "waits" if its leader may have lost records. Refuse a broker with a replica of such a partition,
-				// because it might have the only copy of those records.
 				if err := checkNoWaits(ctx, cl, s, ids); err != nil {
 					return err
 				}

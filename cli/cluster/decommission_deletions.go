@@ -25,7 +25,6 @@ type leavingDeletions struct {
 	running []int32                  // the brokers that ran then
 }
 
-// read asks for the deletions.
 func (l *leavingDeletions) read(ctx context.Context, cl moves.Cluster, s *moves.State) (err error) {
 	for _, b := range s.Brokers {
 		l.running = append(l.running, b.ID)

@@ -12,8 +12,7 @@ import (
 )
 
 // checkNoWaits returns an error if one of the brokers in ids, which are to be decommissioned, has a replica of a waiting partition.
-// A partition waits if its leader may have lost records, and must first compare its log with those of the other replicas. Such a
-// replica may have the only copy of the records, so it must stay, even if its broker is down.
+// Such a replica may have records that no other replica has, so it must stay, even if its broker is down.
 func checkNoWaits(ctx context.Context, cl moves.Cluster, s *moves.State, ids []int32) error {
 	var running []int32
 	for _, b := range s.Brokers {

@@ -17,9 +17,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// This file has what the commands that move replicas have in common. Each of them passes a moveJob to PlanFlags.run, which
-// makes a plan (makePlan), shows it (printPlan) and, with --execute, moves the replicas (carryOut).
-
 // PlanHelp is a part of the help of each command that moves replicas.
 const PlanHelp = `It only shows the plan, until you add --execute. Then it sets a throttle, shows the
 progress, and removes the throttle at the end. After Ctrl-C the moves continue:
@@ -114,7 +111,6 @@ type ExecutedPlan struct {
 	ThrottledBrokers []int32 `json:"throttledBrokers"` // brokers that were down at the end, so their throttle could not be removed
 }
 
-// run makes a plan, shows it, and carries it out if the flags say so.
 func (f *PlanFlags) run(cmd *cobra.Command, c *connect.Flags, job moveJob) error {
 	rate, err := parseThrottle(f.throttle)
 	if err != nil {
@@ -135,11 +131,11 @@ func (f *PlanFlags) run(cmd *cobra.Command, c *connect.Flags, job moveJob) error
 			}
 			printMinISRChanges(cmd, p.MinISR)
 		}
-		if len(p.NoRoom) > 0 { // the brokers whose disks are too full
+		if len(p.NoRoom) > 0 {
 			fmt.Fprintf(cmd.ErrOrStderr(),
 				"warning: the bytes stay uneven, because there is no room for more on %s. Add disks, or delete records.\n", brokersText(p.NoRoom))
 		}
-		if len(p.FewerRacks) > 0 { // the partitions whose replicas will be in fewer racks
+		if len(p.FewerRacks) > 0 {
 			fmt.Fprintln(cmd.ErrOrStderr(), f.fewerRacksText(p.FewerRacks))
 		}
 		// A share group can prefer one topic to another only while both have the same leaders, which moves may change.
@@ -164,13 +160,13 @@ func (f *PlanFlags) run(cmd *cobra.Command, c *connect.Flags, job moveJob) error
 }
 
 func (f *PlanFlags) makePlan(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, job moveJob) (plan.Plan, error) {
-	if err := cl.CheckIdle(ctx); err != nil { // fails if partitions are moving already
+	if err := cl.CheckIdle(ctx); err != nil {
 		return plan.Plan{}, err
 	}
 	ctx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
 	defer erase()
 	s, err := cl.Read(ctx)
-	erase() // clears the progress line for other output; the next report shows it again
+	erase()
 	if err == nil && job.prepare != nil {
 		err = job.prepare(ctx, cl, s)
 	}
@@ -214,7 +210,7 @@ func (f *PlanFlags) carryOut(ctx context.Context, cmd *cobra.Command, cl moves.C
 		}
 		return job.detach(ctx, cl)
 	}
-	result.ThrottledBrokers, err = finishMoves(ctx, cmd, cl, result.Moves, nil) // nil: there are no moves from an earlier run
+	result.ThrottledBrokers, err = finishMoves(ctx, cmd, cl, result.Moves, nil)
 	if err != nil {
 		return err
 	}

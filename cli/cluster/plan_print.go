@@ -10,7 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// shownMoves is how many moves of a plan a terminal shows.
 const shownMoves = 30
 
 // printPlan prints the moves. The summary goes to the standard error, so that a pipe gets only one table.

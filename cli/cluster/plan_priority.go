@@ -13,9 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 )
 
-// warnOfLostPriorities warns if the moves would break the priority of a queue. A queue is a share group, and its priority
-// says that the records of one topic are delivered before those of another. Each broker applies this order only among
-// the partitions that it leads, so a priority works only while the queue's topics have the same leaders.
+// warnOfLostPriorities warns if the moves would break the priority of a queue. Each broker applies a priority only among the
+// partitions that it leads, so it works only while the queue's topics have the same leaders.
 func warnOfLostPriorities(ctx context.Context, cl moves.Cluster, notes io.Writer, all []plan.Move) {
 	// Queues that do not respond in this time are skipped. That is acceptable, because "gracchus doctor" makes the same check.
 	const timeout = 2 * time.Second

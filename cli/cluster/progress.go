@@ -20,16 +20,13 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
-// This file follows moves to their end. A move is the reassignment of one partition, and the throttle limits the rate at which
-// the brokers copy its records.
-
 // finishMoves shows the progress of the running moves (begun) until they end, and removes the throttle. It then elects the preferred
 // leaders of their partitions, and of the partitions whose moves were over before the call (ended).
 // Finally, it raises min.insync.replicas where a plan says so. It returns the brokers whose throttle could not be removed.
 func finishMoves(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, begun []plan.Move, ended []plan.ID) ([]int32, error) {
 	view := newMoveView(cmd.ErrOrStderr(), begun)
 	err := cl.Follow(ctx, func(p moves.Progress) { view.show(time.Now(), p) })
-	view.screen.Print("") // erases the progress line
+	view.screen.Print("")
 	if err != nil {
 		if ctx.Err() == nil { // a failure, and not an interruption
 			fmt.Fprintln(cmd.ErrOrStderr(), "The moves continue with their throttle. Finish with gracchus cluster resume.")
@@ -42,7 +39,7 @@ func finishMoves(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, begu
 	}
 	progressCtx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
 	defer erase()
-	if err := cl.Confirm(progressCtx, begun); err != nil { // waits until all brokers know the new replicas
+	if err := cl.Confirm(progressCtx, begun); err != nil {
 		return nil, err
 	}
 	if err := cl.Elect(progressCtx, append(idsOfMoves(begun), ended...)); err != nil {

@@ -48,7 +48,6 @@ example because it is down or is one of Kafka.`,
 	return cmd
 }
 
-// scrubRun is one run of "cluster scrub".
 type scrubRun struct {
 	cmd   *cobra.Command
 	flags *connect.Flags

@@ -49,7 +49,6 @@ If you name all replicas of one partition, the first becomes its leader.
 			return exit.Usagef("--from and --to name a broker twice")
 		}
 		chosen := choosePartitions(topics, partitions)
-		// run reads the state of the cluster, and calls prepare and then plan. It shows the plan, and carries it out with --execute.
 		return flags.run(cmd, c, moveJob{
 			prepare: func(_ context.Context, _ moves.Cluster, s *moves.State) error {
 				return checkMovable(s, topics, partitions)

@@ -15,7 +15,7 @@ func MarkUsageErrors(cmd *cobra.Command) {
 	if check := cmd.Args; check != nil {
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
 			err := check(cmd, args)
-			if err == nil || errors.As(err, new(*exit.Error)) { // an exit.Error already has its exit code
+			if err == nil || errors.As(err, new(*exit.Error)) {
 				return err
 			}
 			return exit.Usagef("%w; see %s --help", err, cmd.CommandPath())

@@ -49,8 +49,6 @@ Passwords of users are not here but in "gracchus user".`,
 		Args:              cmdline.AtLeast(1, "a kind and a name, such as: topic orders"),
 		ValidArgsFunction: completeEntities(c),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			// An entity is the thing to change. It is a list of parts, each with a kind and an optional name. "topic orders" has one
-			// part. Only a user together with a client, as in "user alice client app", has two.
 			e, err := parseEntity(args)
 			if err != nil {
 				return err
@@ -69,7 +67,7 @@ Passwords of users are not here but in "gracchus user".`,
 				return err
 			}
 			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
-				if err := checkBrokerIsAlive(ctx, cl, e[0]); err != nil { // passes if the entity names no broker
+				if err := checkBrokerIsAlive(ctx, cl, e[0]); err != nil {
 					return err
 				}
 				var done outcome
@@ -115,5 +113,5 @@ func checkAlterable(e entity, isDefault bool) error {
 	case !isDefault && !last.named:
 		return exit.Usagef("which %s? Add a name, or --default", last.kind)
 	}
-	return checkBrokerID(e[0]) // passes if the entity names no broker
+	return checkBrokerID(e[0])
 }

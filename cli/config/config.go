@@ -1,4 +1,4 @@
-// Package config has the command "config", for configurations, log levels and quotas.
+// Package config has the command "config", for configurations, log levels and quotas. An [entity] is what its arguments name.
 package config
 
 import (
@@ -51,7 +51,8 @@ var kinds = map[string]string{
 
 const brokerLogger = "broker-logger"
 
-// entity is a resource that the arguments name, such as "topic orders" or "user alice client app".
+// entity is a resource that the arguments name. It is a list of parts, each with a kind and an optional name: "topic orders"
+// has one, and "user alice client app" has two. Only quotas can have two, so the code for other kinds looks only at the first.
 type entity []entityPart
 
 type entityPart struct {

@@ -21,10 +21,8 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 )
 
-// An "entity" is what the arguments name. It is a list of parts, each with a kind and perhaps a name. "topic orders" has one part,
-// and "user alice client app" has two. Only quotas can have several parts, so the code for other kinds looks only at e[0].
-//
-// A part that is not named means all resources of its kind. A broker that is named "" means the settings that apply to all brokers.
+// A part of an entity that is not named means all resources of its kind. A broker that is named "" means the settings that apply to
+// all brokers.
 
 // Described is a resource of "config describe --json".
 type Described struct {
@@ -88,7 +86,6 @@ With --all it also shows the values from the files of the brokers, and the defau
 	return describe
 }
 
-// configTable returns the table of "config describe".
 func configTable(out io.Writer, described []Described, areQuotas bool) *output.Table {
 	table := output.NewTable(out, "FOR", "NAME", "VALUE", "SET FOR")
 	if areQuotas {

@@ -13,7 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// completionTimeout is how long a shell waits for names.
 const completionTimeout = 2 * time.Second
 
 // Complete returns a shell completion for names that are read from the cluster. It does not offer a name that is an argument

@@ -89,7 +89,7 @@ func (c *Flags) Connect(cmd *cobra.Command, opts ...kgo.Opt) (*client.Client, er
 		output.Warn(cmd.ErrOrStderr(), w)
 	}
 	cl, err := cfg.Connect(cmd.Context(), opts...)
-	return cl, exit.Classify(err) // adds the exit code that suits the error
+	return cl, exit.Classify(err)
 }
 
 // Cluster is a connected cluster.
@@ -117,8 +117,8 @@ func (c *Flags) Do(cmd *cobra.Command, action func(ctx context.Context, cl Clust
 	admin := kadm.NewClient(cl.Client)
 	admin.SetTimeoutMillis(int32(min(c.Timeout, time.Hour).Milliseconds())) // the limit keeps the value within an int32
 	err = action(ctx, Cluster{cl, admin})
-	err = cl.Explain(err)             // rewords the error for the user
-	err = withNeededRelease(cmd, err) // if a broker is too old, adds the release of Kafka that the command needs
+	err = cl.Explain(err)
+	err = withNeededRelease(cmd, err)
 	return exit.Classify(err)
 }
 

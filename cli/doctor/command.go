@@ -126,7 +126,7 @@ func ownAddress(b *config.Broker, c *config.Client) string {
 		if l.Port == 0 || !fits(l.SecurityProtocol, c) { // with 0 the kernel chooses the port, so it is unknown here
 			continue
 		}
-		if l.Everywhere() { // it listens on all interfaces
+		if l.Everywhere() {
 			l.Host = "localhost"
 		}
 		return l.Address()

@@ -2,6 +2,7 @@
 // addresses that the cluster advertises. If it gets the settings of a broker on this host, it also examines that broker.
 //
 // Package checkup has the checks of the cluster, which the web console runs too. This package adds the checks of the host.
+// Package mirror defines the words of mirrors, and package relay those of relay topics.
 package doctor
 
 import (

@@ -77,7 +77,7 @@ func (h *hostReport) examineZooKeeper(ctx context.Context, settings *config.Sett
 		h.skip("ZooKeeper", err)
 		return
 	}
-	location := state.Place // a text that says where ZooKeeper is
+	location := state.Place
 	zooKeeper := diagnose.ZooKeeper{Broker: settings.Broker().ID, Servers: location, Err: err, Latency: state.Latency}
 	problems := diagnose.ZooKeepers([]diagnose.ZooKeeper{zooKeeper})
 	for _, id := range slices.Sorted(maps.Keys(state.Clocks)) {

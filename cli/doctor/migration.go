@@ -18,9 +18,6 @@ import (
 
 // This file checks a cluster before Gracchus replaces its Kafka brokers, or before the way back (ToKafka). It reads all znodes,
 // asks the running brokers, and collects facts. At the end, package diagnose derives the problems from these facts.
-//
-// Three methods fill a Report. add(problems, sentence) records the problems, or the sentence if there are none. good records what is
-// in order, and skip records a check that could not run.
 
 // MigrationConfig says which cluster is to be examined. The caller has already checked the brokers' server.properties files.
 type MigrationConfig struct {
@@ -44,8 +41,7 @@ type migration struct {
 	// ignoredTopicSettings has the settings of topics that have no effect in Gracchus.
 	ignoredTopicSettings map[string]bool
 	// The following lists have the topics that use features which Kafka 3.9 lacks. They matter on the way back to Kafka.
-	relays []string // the relay topics, whose records the brokers pass on to other topics; sorted
-	// A topic is "following" while a mirror copies it from another cluster, and "promoted" once that copy has begun to take writes.
+	relays              []string // sorted
 	following, promoted []string
 	// deadLetterTopics lists the topics that have the setting for dead letters, with any value. It is sorted.
 	deadLetterTopics []string
@@ -68,7 +64,7 @@ func ExamineMigration(ctx context.Context, cfg MigrationConfig) (Report, error) 
 		return r, fmt.Errorf("there is no Kafka cluster in %s: compare zookeeper.connect with that of the brokers, and its path, too", place)
 	}
 	r.good("ZooKeeper has cluster %s in %s.", id, place)
-	m := &migration{Report: &r, znodes: znodes, cfg: cfg, ignoredTopicSettings: map[string]bool{}} // m adds its findings to r
+	m := &migration{Report: &r, znodes: znodes, cfg: cfg, ignoredTopicSettings: map[string]bool{}}
 	m.facts = diagnose.Migration{
 		Refused: cfg.Refused, Directories: cfg.Directories, Releases: map[int32]string{}, Protocols: map[int32]string{},
 	}
@@ -92,7 +88,7 @@ func ExamineMigration(ctx context.Context, cfg MigrationConfig) (Report, error) 
 	}
 	m.add(m.facts.Problems(), verdict)
 	diagnose.Sort(m.Problems)
-	return r, context.Cause(ctx) // nil, unless the check was interrupted
+	return r, context.Cause(ctx)
 }
 
 func (m *migration) examineController() {

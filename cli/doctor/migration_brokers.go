@@ -24,8 +24,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file asks the running brokers of a cluster that is to migrate to Gracchus, and adds their answers to m.facts.
-
 func (m *migration) liveBrokers() (live []zkmeta.BrokerRegistration) {
 	m.children(zkmeta.BrokerIDsPath, func(name string, data []byte) {
 		id, err := strconv.ParseInt(name, 10, 32)

@@ -63,7 +63,7 @@ func (m *migration) listGroups(ctx context.Context, live []zkmeta.BrokerRegistra
 			groups.Consumer = append(groups.Consumer, g.Name)
 		case g.Type == admin.StreamsGroup && !idle:
 			groups.Streams = append(groups.Streams, g.Name)
-		case g.IsQueue() && !idle: // a queue is a share group
+		case g.IsQueue() && !idle:
 			groups.Share = append(groups.Share, g.Name)
 		case g.IsQueue():
 			groups.IdleShare = append(groups.IdleShare, g.Name)

@@ -10,11 +10,10 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// examineRelays is a part of the check before brokers are replaced. It looks at the relay topics, which hold records ("pending
-// records") that Gracchus later passes on to other topics. Kafka cannot do that.
+// examineRelays looks at the relay topics, whose pending records Kafka cannot forward.
 //
-// So relay topics are problems on the way back to Kafka (ToKafka). On the way to Gracchus they only get a remark (m.good). They
-// must not change the exit code then, because scripts wait for 0 after each broker that they have replaced.
+// So relay topics are problems on the way back to Kafka (ToKafka). On the way to Gracchus they only get a remark. They must not
+// change the exit code then, because scripts wait for 0 after each broker that they have replaced.
 func (m *migration) examineRelays(ctx context.Context, live []zkmeta.BrokerRegistration) {
 	if len(m.relays) == 0 {
 		if m.cfg.ToKafka {
@@ -34,9 +33,9 @@ func (m *migration) examineRelays(ctx context.Context, live []zkmeta.BrokerRegis
 	}
 	reports, err := m.relayReports(ctx, live)
 	if err != nil {
-		m.skip("pending records of relay topics", err) // reports that this could not be checked
+		m.skip("pending records of relay topics", err)
 	}
-	const ifNoProblems = "" // no remark
+	const ifNoProblems = ""
 	m.add(diagnose.RelaysBeforeKafka(m.relays, reports), ifNoProblems)
 }
 

@@ -15,9 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This is a part of the check before a migration: Gracchus replaces Kafka's brokers, or with ToKafka, the other way round. A "file" is
-// the server.properties of one broker, and the "store" is where tiered storage keeps its segments. The functions here report successes
-// directly, with m.good. Everything else goes into m.facts, from which package diagnose derives the problems.
+// In this file, a "file" is the server.properties of one broker.
 
 // examineTiering checks that each file lets a broker read the tiered topics. It does not connect to the store.
 func (m *migration) examineTiering() {
@@ -51,7 +49,7 @@ func storeName(r *remoteconfig.Config) string {
 // tries each of two znodes as the broker's dynamic properties, and sees which ones are refused: first the cluster's defaults, and
 // then, in their place, the broker's own properties. At the end it removes the dynamic properties from settings again.
 func (m *migration) examineDynamicStore(file string, settings *config.Settings) {
-	defer settings.SetBrokerOverrides(nil) // nil: no dynamic properties
+	defer settings.SetBrokerOverrides(nil)
 	for _, entity := range []zkmeta.ConfigEntity{zkmeta.DefaultConfig(zkmeta.BrokerEntities), zkmeta.BrokerConfig(settings.Broker().ID)} {
 		properties, _ := zkmeta.DecodeConfig(entity, m.znodes[entity.Path()]) // examineDynamic reports the error
 		refused := settings.SetBrokerOverrides(properties)

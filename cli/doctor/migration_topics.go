@@ -16,8 +16,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file reads the topics of a cluster from a copy of its znodes, and notes in m what matters for a migration to or from Gracchus.
-
 // examineTopics looks at replicas and at the configurations of topics.
 func (m *migration) examineTopics() {
 	running := m.facts.Running

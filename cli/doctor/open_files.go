@@ -25,7 +25,7 @@ func (m *hostReport) examineOpenFiles(ctx context.Context, b *config.Broker) {
 			m.skip("open files", errors.Join(err, limitErr))
 			return
 		}
-		used = -1                           // unknown
+		used = -1
 		most = int64(min(limit.Cur, 1<<62)) // the value for "unlimited" may not fit into an int64
 	}
 	ifNoProblem := fmt.Sprintf("The broker may open %d files.", most)
@@ -40,7 +40,7 @@ func openFiles(ctx context.Context, web config.Web) (used, most int64, err error
 		return 0, 0, errors.New("metrics.listener is off")
 	}
 	host := web.Host
-	if (config.Listener{Host: host}).Everywhere() { // it listens on all interfaces
+	if (config.Listener{Host: host}).Everywhere() {
 		host = "localhost"
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(host, strconv.Itoa(web.Port))+"/metrics", nil)

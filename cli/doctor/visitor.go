@@ -76,7 +76,7 @@ func (v *visitor) visit(ctx context.Context, b diagnose.Broker) checkup.Visit {
 
 // deadServers visits bootstrap servers, and reports those that do not respond.
 func (v *visitor) deadServers(ctx context.Context, servers []string) (problems []diagnose.Problem) {
-	ctx, cancel := context.WithTimeout(ctx, v.cfg.Timeout/waitsPerTimeout) // one check gets only a part of --timeout
+	ctx, cancel := context.WithTimeout(ctx, v.cfg.Timeout/waitsPerTimeout)
 	defer cancel()
 	visits, _ := admin.AskAll(servers, func(address string) (checkup.Visit, error) {
 		return v.visit(ctx, diagnose.Broker{Address: address}), nil // without an id, because any broker may respond there

@@ -86,7 +86,6 @@ over, and closes no file. Start it again as you have started it before.`,
 	}
 }
 
-// printLine prints a result as JSON, or else a line about it.
 func printLine(cmd *cobra.Command, result any, format string, args ...any) error {
 	return cmdline.PrintResult(cmd, result, func() error {
 		_, err := fmt.Fprintln(cmd.OutOrStdout(), output.Printable(fmt.Sprintf(format, args...)))

@@ -21,7 +21,7 @@ import (
 )
 
 // groupConfigCommand returns the command "group config". It turns its flags into a [queues.Wish], which lists the requested
-// changes. It then makes these changes, and shows the settings. Most flags are for queues, which are share groups.
+// changes. It then makes these changes, and shows the settings.
 func groupConfigCommand(c *connect.Flags) *cobra.Command {
 	var f groupSettingsFlags
 	var namesToDelete []string
@@ -61,7 +61,7 @@ with "streams.".
 		},
 	})
 	f.add(command, "add-config")
-	cmdline.CompleteFlag(command, "priority", c.CompleteTopics(0)) // f.add has added --priority, which takes any number of topics
+	cmdline.CompleteFlag(command, "priority", c.CompleteTopics(0))
 	command.Flags().StringSliceVar(&namesToDelete, "delete-config", nil, "delete the setting with this `name`; may be repeated")
 	command.Flags().BoolVar(&showDefaults, "all", false, "show the defaults too")
 	return command
@@ -84,7 +84,6 @@ func changeSettings(ctx context.Context, cl connect.Cluster, notes io.Writer, wi
 	return nil
 }
 
-// queueSettingsHelp explains the flags for queues.
 const queueSettingsHelp = `A queue delivers a record again if a worker releases it, or holds it for longer than --lock.
 --retry makes it wait first. After --max-deliveries, or if a worker rejects it, or if it is
 older than --ttl, the record is dropped. With --dead-letters a copy goes to the topic
@@ -99,7 +98,6 @@ it, and warns if it is too low.
 command warns if the queue does not read one of the topics, or if the topics have different
 leaders. If the brokers refuse a flag, the command changes nothing.`
 
-// groupSettingsFlags are the flags that change the settings of a group.
 type groupSettingsFlags struct {
 	size            newtopic.Size // of the topics that the command creates, such as a dead letter topic
 	retry           []string

@@ -19,7 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 )
 
-// A "queue" is a share group. In place of committed offsets it has start offsets, from which it delivers records.
+// In place of committed offsets, a queue has start offsets, from which it delivers records.
 
 // DeletedOffset is one entry in the output of "group delete-offsets --json".
 type DeletedOffset struct {
@@ -58,7 +58,7 @@ A queue must have no workers, and forgets whole topics.`,
 					table.Add(d.Topic, d.Partition, d.Offset)
 				}
 				// The result is printed even after an error, because some offsets may be deleted.
-				result := append([]DeletedOffset{}, deleted...) // never nil, so that JSON shows [] and not null
+				result := append([]DeletedOffset{}, deleted...)
 				printErr := cmdline.PrintResult(cmd, result, table.Print)
 				return errors.Join(err, printErr)
 			})
@@ -74,7 +74,7 @@ func deleteOffsets(ctx context.Context, cl connect.Cluster, name string, wanted 
 	if err != nil {
 		return nil, err
 	}
-	present, err := offsetreset.Current(ctx, cl.Admin, g) // the group's current offsets
+	present, err := offsetreset.Current(ctx, cl.Admin, g)
 	if err != nil {
 		return nil, err
 	}

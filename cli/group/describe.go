@@ -17,8 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// Described is a group as "group describe --json" prints it. The command's tables are made from it too. "Queue" is another name
-// for a share group.
+// Described is a group as "group describe --json" prints it. The command's tables are made from it too.
 type Described struct {
 	Name        string           `json:"name"`
 	Type        string           `json:"type"` // classic, consumer, share or streams
@@ -82,7 +81,7 @@ func describeGroup(ctx context.Context, cl connect.Cluster, name string) (Descri
 		g.addStreams(found)
 	}
 	lags, _ := admin.Lags(ctx, cl.Client.Client, found) // an end offset that cannot be read is shown as unknown
-	lag := lags[0]                                      // Lags returns one entry for each group
+	lag := lags[0]
 	// In lag.Partitions, the field Member points into found.Members. This map translates it to the same member in g.Members.
 	members := map[*admin.GroupMember]*groupMember{}
 	for i := range found.Members {
@@ -110,7 +109,7 @@ func describeGroup(ctx context.Context, cl connect.Cluster, name string) (Descri
 		g.warnings = append(g.warnings, p.What+" "+p.Do)
 	}
 	g.warnOfGaps(gaps)
-	return g, explain.For(lag.Err, "", "group %s", name) // nil if lag.Err is nil
+	return g, explain.For(lag.Err, "", "group %s", name)
 }
 
 // warnOfGaps adds a warning for each fact that could not be read.

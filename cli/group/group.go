@@ -1,4 +1,5 @@
-// Package group has the command "group", for consumer groups, streams groups and queues.
+// Package group has the command "group", for consumer groups, streams groups and queues. Package share defines the words of
+// queues. A "letter" is a dead letter.
 package group
 
 import (
@@ -99,7 +100,7 @@ numbers are unknown until its first fetch.`,
 					output.Warn(cmd.ErrOrStderr(), warning)
 				}
 			}
-			shown := (*Described).partitionRows // the method that makes the table of each group
+			shown := (*Described).partitionRows
 			if members {
 				shown = (*Described).memberRows
 			} else if topology {

@@ -29,7 +29,6 @@ type Listed struct {
 	Lag          *int64 `json:"lag"` // the sum over all partitions; null if it is unknown
 }
 
-// listFlags are the flags of "group list".
 type listFlags struct {
 	quiet, withLag bool
 	states, types  []string

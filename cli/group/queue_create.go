@@ -15,9 +15,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// queueCreateCommand returns the command "group create-queue".
 func queueCreateCommand(c *connect.Flags) *cobra.Command {
-	var settingFlags groupSettingsFlags // --retry, --lock and the other flags for the queue's settings
+	var settingFlags groupSettingsFlags
 	var topics []string
 	var onlyNew bool
 	create := cmdline.WithJSON(&cobra.Command{
@@ -49,7 +48,7 @@ keeps its place.`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name := args[0]
-			wish, err := settingFlags.wish(cmd, name) // a queues.Wish describes the queue that the user wants
+			wish, err := settingFlags.wish(cmd, name)
 			if err != nil {
 				return err
 			}
@@ -73,7 +72,6 @@ keeps its place.`,
 					const withDefaults = false
 					return config.ShowGroupSettings(ctx, cl, cmd, name, withDefaults)
 				}
-				// Suggest commands to try next.
 				c.PrintNext(cmd.ErrOrStderr(),
 					"echo hello | gracchus produce "+topics[0],
 					"gracchus consume "+topics[0]+" --queue "+text.ShellWord(name),
@@ -85,7 +83,7 @@ keeps its place.`,
 	settingFlags.add(create, "config") // --config takes any setting that has no flag of its own
 	create.Flags().StringArrayVar(&topics, "topic", nil, "a `topic` that the queue reads; may be repeated")
 	create.Flags().BoolVar(&onlyNew, "only-new", false, "leave out the records that the topic has now")
-	const anyNumber = 0 // no limit on the number of arguments
+	const anyNumber = 0
 	cmdline.CompleteFlag(create, "topic", c.CompleteTopics(anyNumber))
 	cmdline.CompleteFlag(create, "priority", c.CompleteTopics(anyNumber))
 	return create

@@ -14,9 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
-// This file adds to the output of "group describe" what is special about a queue, which is a share group. Its members are called
-// workers. A dead letter is the copy of a record that the queue has given up. An operator can send it back for another try.
-
 // describedQueue is what "group describe --json" adds for a share group. null means unknown.
 type describedQueue struct {
 	queueRecords
@@ -63,7 +60,7 @@ func (g *Described) addQueue(ctx context.Context, cl connect.Cluster, found admi
 		return err
 	}
 	total := q.Total()
-	// A negative number means unknown. g.Lag shows it as 0. output.Known turns it into nil, which is null in JSON.
+	// A negative number means unknown. g.Lag shows it as 0.
 	g.Lag = max(total.Lag, 0)
 	g.Queue = &describedQueue{
 		queueRecords: queueRecords{

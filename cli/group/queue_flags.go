@@ -12,8 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
-// jobFlags are flags of the commands that configure a queue (a share group). They say which consumer ("worker") gets which
-// record ("job"), and for how long.
+// jobFlags are flags of the commands that configure a queue.
 type jobFlags struct {
 	prefetch, order, lock, ttl string
 	priority                   []string

@@ -15,7 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
-// PauseReport is the output of "group pause --json" and "group resume --json". Both commands are for queues (share groups).
+// PauseReport is the output of "group pause --json" and "group resume --json".
 type PauseReport struct {
 	Group   string `json:"group"`
 	Paused  bool   `json:"paused"`
@@ -86,7 +86,7 @@ func setPaused(ctx context.Context, cl connect.Cluster, name string, paused bool
 	}
 	report := PauseReport{Group: name, Paused: paused, Changed: queues.IsPaused(present) != paused}
 	setting := admin.Property{Name: groupconfig.Paused, Value: strconv.FormatBool(paused)}
-	err = group.AlterAndAwait(ctx, []admin.Property{setting}, nil) // nil: no setting is deleted
+	err = group.AlterAndAwait(ctx, []admin.Property{setting}, nil)
 	return report, err
 }
 

@@ -24,13 +24,11 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
-// A queue is a share group, its jobs are its records, and its workers are its members. In a queue that is ordered by key, an
-// unfinished job "holds up" the later jobs with the same key.
+// In a queue that is ordered by key, an unfinished job "holds up" the later jobs with the same key.
 
 // maxPeeked is the largest --max-messages. It bounds the memory of "group peek".
 const maxPeeked = 100_000
 
-// peekFlags are the flags of "group peek".
 type peekFlags struct {
 	query    peek.Query
 	states   []string

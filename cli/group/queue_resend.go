@@ -27,15 +27,10 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
-// This file has the command "group resend-dead-letters". A queue is a share group. When it gives up on a record, the broker
-// writes a "letter" about that record to the queue's dead letter topic. A deadletters.Resender produces such records again, and
-// gives each letter an Outcome: sent, or the reason why not. The command configures the Resender, connects it, and runs it.
-
 // maxLetterBytes limits the decompressed size of a batch of dead letters. It is generous, because a topic limits only the
 // compressed size.
 const maxLetterBytes = 1 << 30
 
-// resendFlags are the flags of "group resend-dead-letters".
 type resendFlags struct {
 	execute   bool
 	decisions deadletters.Decisions
@@ -192,7 +187,6 @@ func letterReader(cl *client.Client, committed bool) deadletters.ReadFunc {
 	}
 }
 
-// send sends the letters, and prints the report.
 func (f *resendFlags) send(
 	ctx context.Context, cmd *cobra.Command, cl *client.Client, r *deadletters.Resender, report *ResendReport,
 ) error {

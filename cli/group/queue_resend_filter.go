@@ -45,7 +45,6 @@ func (f *letterFilterFlags) parse(cmd *cobra.Command) (filter deadletters.Filter
 	if given("to-offset") {
 		filter.ToOffset = &f.toOffset
 	}
-	// ParseTimeForChange refuses a time that is probably a mistake.
 	now := time.Now()
 	if given("since") {
 		filter.Since, err = cmdline.ParseTimeForChange("since", f.since, now, cmd.ErrOrStderr())

@@ -15,9 +15,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// This file words the result of "group resend-dead-letters". A letter is a record in the dead letter topic of a queue (a share
-// group). Its Outcome says that it was sent back, or why not.
-
 // ResendReport is the output of "group resend-dead-letters --json".
 type ResendReport struct {
 	Group    string                        `json:"group"`
@@ -28,7 +25,6 @@ type ResendReport struct {
 	filtered bool                          // flags restrict the run to some letters
 }
 
-// listedLetters is how many letters of each outcome a report lists.
 const listedLetters = 100
 
 // maxListedCauseBytes limits a listed letter's Message, which says why the queue gave up on the record.

@@ -20,7 +20,6 @@ import (
 )
 
 // StartQueue prepares a queue for "consume --queue". fromBeginning and untilEmpty are that command's --from-beginning and --exit.
-// A queue is a share group, and its "workers" are its members.
 //
 // StartQueue warns if the queue is new, or delivers nothing at present. With --exit, the second case is an error. It then chooses
 // where the queue begins in the partitions that it has never read; see queueStart.choose.

@@ -16,9 +16,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// This file has warnings for the commands that consume from a queue, which is a share group. A "worker" is such a consumer. notes is
-// where the warnings are written.
-
 // warnOfNewQueue warns that a worker is about to create its queue, because the name may be misspelt. The warning names other
 // queues that read the same topics, whose records would then be processed twice.
 func warnOfNewQueue(ctx context.Context, cl connect.Cluster, notes io.Writer, name string, topics []string) {

@@ -22,8 +22,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
-// This file has the command "group reset-offsets". A "queue" is a share group, and its "workers" are its members.
-
 // ResetOffset is one entry in the output of "group reset-offsets --json". --from-file reads that output again.
 type ResetOffset struct {
 	Group     string `json:"group"`
@@ -229,7 +227,7 @@ func (f *resetFlags) target(cmd *cobra.Command, now time.Time) (t offsetreset.Ta
 	case changed("shift-by"):
 		t.Shift = &f.shift
 	case changed("to-datetime"):
-		at, err := cmdline.ParseTimeForChange("to-datetime", f.datetime, now, cmd.ErrOrStderr()) // refuses a time that is probably a mistake
+		at, err := cmdline.ParseTimeForChange("to-datetime", f.datetime, now, cmd.ErrOrStderr())
 		if err != nil {
 			return t, err
 		}

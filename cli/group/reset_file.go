@@ -15,8 +15,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// This file has "group reset-offsets --from-file", which kafka-consumer-groups uses too.
-
 // ReadOffsetFile reads the file of --from-file. The name "-" stands for the standard input.
 func ReadOffsetFile(cmd *cobra.Command, name string) (*offsetreset.File, error) {
 	in, name, err := cmdline.OpenInput(cmd, name)

@@ -11,8 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// This file adds to the output of "group describe" what is special about a streams group, which is a Kafka Streams application.
-// The structures are also the command's JSON. A member's "target" tasks are those that the coordinator is moving it to.
+// A member's "target" tasks are those that the coordinator is moving it to. The structures of this file are also the JSON of
+// "group describe".
 
 // describedStreams has what only a streams group has.
 type describedStreams struct {

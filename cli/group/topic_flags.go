@@ -47,7 +47,7 @@ func ParseTopics(texts []string) (kadm.TopicsSet, error) {
 			continue
 		}
 		for _, partition := range strings.Split(partitions, ",") {
-			n, err := strconv.ParseUint(strings.TrimSpace(partition), 10, 31) // 31 bits, so that it fits into an int32
+			n, err := strconv.ParseUint(strings.TrimSpace(partition), 10, 31)
 			if err != nil {
 				return nil, exit.Usagef("--topic %q: %q is no partition; write TOPIC:0,1", text, partition)
 			}

@@ -20,7 +20,6 @@ import (
 // kafka-broker-api-versions. This command does those jobs of the scripts that no other command does: it waits for brokers, and
 // prints API versions and ids in Kafka's format.
 func BrokersCommand() *cobra.Command {
-	// The flags, which are described at the end.
 	var versions, newID bool
 	var atLeast int
 	var retryFor time.Duration

@@ -60,7 +60,6 @@ func resetOffsets(c *call, groups []string) error {
 	return nil
 }
 
-// plannedResets returns the resets that the options ask for.
 func plannedResets(c *call, groups []string) (resets []reset, err error) {
 	if !c.has("from-file") {
 		if _, err := c.oneOf("topic", "all-topics"); err != nil {

@@ -117,7 +117,6 @@ func parseNumber(option, text string) (int32, error) {
 	return int32(n), nil
 }
 
-// parseNumbers reads a list of numbers.
 func parseNumbers(option string, texts []string) (numbers []int32, err error) {
 	for _, text := range texts {
 		n, err := parseNumber(option, text)

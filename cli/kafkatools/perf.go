@@ -6,8 +6,6 @@ import (
 	"time"
 )
 
-// This file has what kafka-producer-perf-test and kafka-consumer-perf-test share.
-
 // javaTuning are the properties that people vary between runs, and that the client of these commands lacks.
 var javaTuning = []string{
 	"batch.size", "buffer.memory", "linger.ms", "max.in.flight.requests.per.connection",

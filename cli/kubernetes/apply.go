@@ -15,8 +15,6 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 )
 
-// The Helm chart has a value named "declared", which holds a file for "gracchus apply". This file has the Job that applies it.
-
 func applyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply STATEFULSET",
@@ -25,7 +23,7 @@ func applyCommand() *cobra.Command {
 	}
 	allowed := cmd.Flags().String("data-loss-for", "", "the `checksum` of the file whose changes may delete records")
 	return jobCommand(cmd, func(ctx context.Context, j job, _ []string) error {
-		if err := j.writeClient(); err != nil { // the client.properties with which "gracchus apply" connects
+		if err := j.writeClient(); err != nil {
 			return err
 		}
 		// Wait until all pods are up to date and ready. kubectl apply starts all Jobs at once, so the Job that restarts the

@@ -16,9 +16,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// This file has the Kubernetes Job that Helm runs before an upgrade. An error of the Job refuses the upgrade. j.self is the Job's
-// own pod, whose metadata has the chart's new values. They are compared with those of the running brokers. A "value" is one
-// of Helm's values, the settings of the chart.
+// This file has the Kubernetes Job that Helm runs before an upgrade. An error of the Job refuses the upgrade. The Job compares
+// the chart's new values with those of the running brokers.
 
 // instanceLabel has the name of the Helm release.
 const instanceLabel = "app.kubernetes.io/instance"
@@ -29,7 +28,7 @@ func prepareCommand() *cobra.Command {
 		Short: "Before an upgrade, check it, and empty the brokers that it removes",
 		Args:  cmdline.Exactly(2, "a StatefulSet and the number of brokers"),
 	}, func(ctx context.Context, j job, args []string) error {
-		brokers, err := strconv.Atoi(args[0]) // jobCommand has taken the StatefulSet off the arguments
+		brokers, err := strconv.Atoi(args[0])
 		if err != nil || brokers < 1 {
 			return exit.Usagef("%q is no number of brokers", args[0])
 		}
@@ -39,8 +38,7 @@ func prepareCommand() *cobra.Command {
 
 // prepare checks an upgrade to this number of brokers, and moves the replicas off the brokers that it removes.
 func (j job) prepare(ctx context.Context, brokers int) error {
-	// The Helm value "declared" has a file for "gracchus apply", which a later Job runs. Validate it now, so that a mistake in it
-	// refuses the upgrade.
+	// Validate the declared file now, so that a mistake in it refuses the upgrade.
 	if _, err := j.declaredFile(); err != nil {
 		return err
 	}
@@ -50,11 +48,9 @@ func (j job) prepare(ctx context.Context, brokers int) error {
 	} else if err != nil {
 		return err
 	}
-	// checkTopology refuses a change that would split the cluster or lose its state, such as other broker ids.
 	if err := checkTopology(set.Metadata, j.self.Metadata); err != nil {
 		return err
 	}
-	// The next steps run gracchus commands. writeClient gives them the credentials of the first broker.
 	if err := j.writeClient(); err != nil {
 		return err
 	}
@@ -68,8 +64,8 @@ func (j job) prepare(ctx context.Context, brokers int) error {
 // super users through the name in their certificate, its X.509 subject. To find out, it runs "gracchus acl list" with the new
 // certificate. The Helm value maintenance=true skips the check, and is the way to change the subject.
 //
-// The check also passes if no broker responds, because the upgrade may be meant to repair them. The Job "roll", which restarts
-// the brokers one by one, then stops at the first broker without rights.
+// The check also passes if no broker responds, because the upgrade may be meant to repair them. The Job "roll" then stops at
+// the first broker without rights.
 func (j job) checkSubject(ctx context.Context) error {
 	if !j.spec.SubjectIsSuperUser() || j.spec.Maintenance {
 		return nil

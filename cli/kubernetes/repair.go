@@ -12,8 +12,8 @@ import (
 )
 
 // repairCommand returns the command that the Kubernetes Job "repair" runs. It replaces the pods that are broken and have an
-// outdated template, so that a corrected upgrade takes effect. The Job "roll", which replaces pods after an upgrade, cannot do
-// that under Argo CD, because Argo CD starts it only when all pods are ready.
+// outdated template, so that a corrected upgrade takes effect. The Job "roll" cannot do that under Argo CD, because Argo CD
+// starts it only when all pods are ready.
 //
 // With --zookeeper-jaas the Job also sets ZooKeeper's password, once. The chart's templates cannot do that under Argo CD, where
 // they cannot look up whether the Secret has a password already.
@@ -30,7 +30,7 @@ func repairCommand() *cobra.Command {
 				return err
 			}
 		}
-		_, err := j.follow(ctx, nextRepair) // takes the steps that nextRepair chooses, until all pods are ready
+		_, err := j.follow(ctx, nextRepair)
 		return err
 	})
 }

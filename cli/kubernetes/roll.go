@@ -25,12 +25,11 @@ func rollCommand() *cobra.Command {
 		Short: "After an upgrade, restart each outdated broker when it is safe to stop",
 		Args:  cmdline.Exactly(1, "a StatefulSet"),
 	}, func(ctx context.Context, j job, _ []string) error {
-		set, err := j.follow(ctx, nextStep) // nextStep decides which pod to restart next, or to wait
+		set, err := j.follow(ctx, nextStep)
 		if err != nil {
 			return err
 		}
-		// If the upgrade has also removed brokers, finishScaleDown moves their last replicas away. It runs gracchus commands, which
-		// need the client.properties that writeClient writes.
+		// If the upgrade has also removed brokers, finishScaleDown moves their last replicas away.
 		if err := j.writeClient(); err != nil {
 			return err
 		}
@@ -45,7 +44,7 @@ func rollCommand() *cobra.Command {
 // while a Job still runs.
 func (j job) follow(ctx context.Context, decide plan) (kubeapi.StatefulSet, error) {
 	var lastPrinted string
-	timer := startTimer{} // a map with the time since which each pod has been awaited; takeStep updates it
+	timer := startTimer{}
 	for {
 		set, next, err := j.takeStep(ctx, decide, timer)
 		switch {
@@ -79,15 +78,15 @@ func (j job) takeStep(ctx context.Context, decide plan, timer startTimer) (set k
 		return set, next, err
 	}
 	next = decide(set, pods, func(pod kubeapi.Pod) health { return askBroker(ctx, pod) })
-	late := timer.overdue(set, pods, time.Now(), j.startTimeout) // describes a pod that has not started in time, or is ""
+	late := timer.overdue(set, pods, time.Now(), j.startTimeout)
 	switch next.action {
 	case wait:
 		if late != "" {
 			next = step{action: giveUp, reason: late}
 		}
-	case evict: // respects the pod disruption budget
+	case evict:
 		err = j.api.Evict(ctx, next.pod)
-	case remove: // ignores that budget
+	case remove:
 		err = j.api.Delete(ctx, next.pod)
 	}
 	return set, next, err

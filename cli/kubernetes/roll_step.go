@@ -11,8 +11,6 @@ import (
 )
 
 // This file decides the next step of the Jobs that restart brokers. It changes nothing itself: roll.go carries out the steps.
-// A pod is "outdated" if it was made from an older template of the StatefulSet. In "maintenance" (the chart has
-// maintenance=true), the pods run without their brokers.
 
 const brokerContainer = "broker"
 
@@ -164,7 +162,6 @@ func unsettled(set kubeapi.StatefulSet, pods []kubeapi.Pod) string {
 	return ""
 }
 
-// ordinal returns the number at the end of a pod's name.
 func ordinal(pod kubeapi.Pod) int {
 	n, _ := kubeapi.Ordinal(pod.Metadata.Name) // the StatefulSet has chosen the name
 	return n

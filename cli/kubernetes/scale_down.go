@@ -34,7 +34,6 @@ func (j job) prepareScaleDown(ctx context.Context, set kubeapi.StatefulSet, brok
 		return errors.New("the upgrade is refused: brokers cannot be removed with maintenance=true, because they must run to give away " +
 			"their replicas")
 	}
-	// nil removes an annotation.
 	if err := j.api.Annotate(ctx, j.name, map[string]any{scaleDownFrom: strconv.Itoa(set.Spec.Replicas), scaleDownTo: nil}); err != nil {
 		return err
 	}

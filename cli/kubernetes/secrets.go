@@ -24,7 +24,7 @@ type secretWatcher struct {
 	pod         podconfig.Pod
 	certificate podconfig.Certificate // the one that the broker uses
 	users       *secretUsers          // copies the SCRAM users of the Secret to ZooKeeper
-	run         runner                // runs another gracchus command
+	run         runner
 	logger      *slog.Logger
 
 	lastError string       // the error of the last check, kept so that it is logged only once

@@ -27,7 +27,7 @@ func startCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			secrets, err := pod.Write() // writes the settings, and returns the content of the Secrets that it has read
+			secrets, err := pod.Write()
 			if err != nil {
 				return err
 			}
@@ -53,7 +53,7 @@ func startCommand() *cobra.Command {
 				}
 			}
 
-			runQuietly := subprocess(io.Discard) // runs other gracchus commands, and discards their progress messages
+			runQuietly := subprocess(io.Discard)
 			watcher := &secretWatcher{pod: pod, certificate: secrets.Certificate, users: users, run: runQuietly, logger: logger}
 			ctx, stop := context.WithCancel(cmd.Context())
 			var watching sync.WaitGroup

@@ -105,7 +105,7 @@ func Run(ctx context.Context, cfg Config) (err error) {
 		return err
 	}
 	defer stopZooKeeper()
-	stopServing, err := serve(ctx, c) // accepts the requests of other "gracchus local" commands, such as to stop a broker
+	stopServing, err := serve(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -188,7 +188,6 @@ func openLog(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o640)
 }
 
-// report passes an event of a broker to cfg.Event.
 func (c *cluster) report(id int, text string) {
 	c.callbacks.Lock()
 	defer c.callbacks.Unlock()

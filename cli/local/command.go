@@ -95,7 +95,7 @@ func runLocal(cmd *cobra.Command, cfg Config) error {
 	}
 	for _, override := range cfg.Overrides {
 		name, _, _ := strings.Cut(override, "=")
-		if slices.Contains(Own(), strings.TrimSpace(name)) { // Own lists the properties that the local cluster sets itself
+		if slices.Contains(Own(), strings.TrimSpace(name)) {
 			return exit.Usagef("gracchus local sets %s itself; see --dir and --port, or use gracchus start for each broker", name)
 		}
 	}
@@ -160,7 +160,7 @@ func actionCommand(action, short string, dir *string) *cobra.Command {
 		cmd.Args = cmdline.Exactly(0, "")
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		var req Request // the zero value asks only for the status
+		var req Request
 		if len(args) > 0 {
 			id, err := strconv.Atoi(args[0])
 			if err != nil {

@@ -12,8 +12,8 @@ import (
 	"syscall"
 )
 
-// gracchus local runs a cluster on this host. Other commands control it through a Unix socket: Ask is the client, and serve is
-// the server. A connection carries one Request and one response, as JSON.
+// Other commands control a running cluster through a Unix socket: Ask is the client, and serve is the server. A connection
+// carries one Request and one response, as JSON.
 
 // controlLink is the name of a symbolic link to the socket, in the cluster's directory. The socket itself is in a private
 // temporary directory, because the path of a Unix socket is limited to about 100 bytes.
@@ -102,7 +102,7 @@ func (c *cluster) respond(ctx context.Context, conn net.Conn) {
 	err := json.NewDecoder(io.LimitReader(conn, maxRequestBytes)).Decode(&req)
 	switch {
 	case err != nil: // the response reports the malformed request
-	case req.Action == "": // the request asks only for the status
+	case req.Action == "":
 	case req.Broker < 1 || req.Broker > c.cfg.Brokers:
 		err = fmt.Errorf("there is no broker %d: the cluster has the brokers 1 to %d", req.Broker, c.cfg.Brokers)
 	case req.Action == "start":

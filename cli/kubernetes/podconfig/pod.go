@@ -13,10 +13,10 @@ import (
 
 // Pod is one broker of a Helm release. Its methods write the broker's configuration files.
 type Pod struct {
-	Spec    Spec // what all brokers of the release have in common
-	Dirs    Dirs // the pod's volumes
+	Spec    Spec
+	Dirs    Dirs
 	Name    string
-	Ordinal int // the pod's index in its StatefulSet
+	Ordinal int
 	NodeIP  string
 }
 
@@ -43,7 +43,7 @@ func (p Pod) Write() (secrets Secrets, err error) {
 		}
 		server["broker.rack"] = string(rack)
 	}
-	if secrets, err = p.WriteClient(); err != nil { // also writes the stores, which the server shares with the client
+	if secrets, err = p.WriteClient(); err != nil {
 		return secrets, err
 	}
 	if p.Spec.TLS {

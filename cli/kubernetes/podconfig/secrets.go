@@ -15,8 +15,8 @@ import (
 	"unicode/utf8"
 )
 
-// This file reads the two Kubernetes Secrets that are mounted into a broker's pod. The Helm chart's values auth.secret and
-// tls.secret name these Secrets. A mounted Secret is a folder with one file for each key.
+// The Helm chart's values auth.secret and tls.secret name the two Secrets that are mounted into a broker's pod. A mounted
+// Secret is a folder with one file for each key.
 
 // BrokerUser is the SCRAM user of the brokers, and of the commands in their pods.
 const BrokerUser = "broker"
