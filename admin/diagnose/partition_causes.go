@@ -31,7 +31,7 @@ const (
 	replicaBehind                               // not in sync, although the broker runs
 )
 
-// The last case, after the switch, is replicaBehind.
+// describe returns the problem of n partitions with this cause. The last case, after the switch, is replicaBehind.
 func (c partitionCause) describe(n int) Problem {
 	b := c.brokers
 	id := string(c.brokers) // "1" instead of "broker 1"; only the kinds that have a single broker use it

@@ -6,9 +6,8 @@ import (
 	"strings"
 )
 
-// LetterLoops finds the queues whose dead letters come back to them, directly or through other queues. A queue is a share
-// group, and writes the records that it gives up to its dead letter topic. Any queue may read that topic in turn.
-// The result has one problem for each loop, which names the first maxAffected queues of the loop.
+// LetterLoops finds the queues whose dead letters come back to them, directly or through other queues. The result has one
+// problem for each loop, which names the first maxAffected queues of the loop.
 func LetterLoops(queues []Queue) (problems []Problem) {
 	readers := map[string][]*Queue{}
 	for i := range queues {

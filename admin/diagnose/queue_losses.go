@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A queue is a share group, and its members are "workers". Retention and DeleteRecords do not wait for a queue, so they can delete
-// records that it has not finished. This file counts such losses, and warns before they happen.
+// Retention and DeleteRecords do not wait for a queue, so they can delete records that it has not finished. This file counts such
+// losses, and warns before they happen.
 //
 // In a QueuePartition p, the queue is done with all offsets below StartOffset, and Lag is the number of its unfinished records. The
 // log has the offsets from LogStartOffset to below EndOffset. p.Report comes from the leader, and divides the unfinished records
@@ -68,7 +68,7 @@ func (p *QueuePartition) recentLosses(now time.Time) int64 {
 
 // lossProblems finds the records that a queue has lost or may lose soon, for each of its topics.
 func lossProblems(q *Queue, now time.Time) []Problem {
-	var found causes[lossCause] // groups the partitions, so that each cause becomes one problem
+	var found causes[lossCause]
 	records := map[lossCause]int64{}
 	limits := map[string]*RetentionRisk{} // by topic
 	for i := range q.Partitions {

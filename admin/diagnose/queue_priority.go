@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// PriorityProblems finds the topics of a queue (a share group) whose priority does not work on some brokers. The setting
-// TopicPriority lists topics whose records are delivered first, the most urgent one first. Unlisted topics come last.
+// PriorityProblems finds the topics of a queue whose priority does not work on some brokers. The setting TopicPriority lists
+// topics whose records are delivered first, the most urgent one first. Unlisted topics come last.
 //
 // A broker applies the priority only among the partitions that it leads. Each broker that leads a partition of a topic with a
 // lower priority must therefore also lead one of every topic with a higher priority.

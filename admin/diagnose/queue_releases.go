@@ -8,9 +8,9 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// ignoredSettingProblems reports a queue (share group) with settings that some brokers ignore, because they run an earlier
-// release of Gracchus. q.IgnoredSettings names these settings, such as the order by key, and q.OlderBrokers names the brokers.
-// The problem is a warning. It becomes a failure if such a broker leads a partition of the queue, and then lists these partitions.
+// ignoredSettingProblems reports a queue with settings that some brokers ignore, because they run an earlier release of Gracchus.
+// q.IgnoredSettings names these settings, such as the order by key, and q.OlderBrokers names the brokers. The problem is a
+// warning. It becomes a failure if such a broker leads a partition of the queue, and then lists these partitions.
 func ignoredSettingProblems(q *Queue) []Problem {
 	if len(q.IgnoredSettings) == 0 || len(q.OlderBrokers) == 0 {
 		return nil

@@ -21,8 +21,7 @@ func AddKnown(sum, n int64) int64 {
 	return max(sum, 0) + n
 }
 
-// Queue is a share group with the state of its records. Its members are called workers, and its records jobs. A record that
-// fails for good can be copied to the queue's dead letter topic. That copy is a dead letter, or just a letter.
+// Queue is a share group with the state of its records.
 type Queue struct {
 	Name        string
 	Workers     int
@@ -101,8 +100,8 @@ func (q *Queue) Topics() (topics []string) {
 
 // Queues finds what keeps share groups from processing their records.
 func Queues(queues []Queue) []Problem {
-	problems := LetterLoops(queues) // queues whose dead letters come back to them
-	var idleQueues []string         // those with records, but without workers
+	problems := LetterLoops(queues)
+	var idleQueues []string // those with records, but without workers
 	var idleRecords int64
 	for i := range queues {
 		q := &queues[i]
@@ -185,7 +184,6 @@ func WeakLetterTopic(q *Queue) []Problem {
 	}}
 }
 
-// shareStateTopic stores what the workers of all queues have acknowledged.
 const shareStateTopic = "__share_group_state"
 
 // QueueState says what missing replicas of the topic __share_group_state mean for queues. [Partitions]

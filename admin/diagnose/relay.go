@@ -10,24 +10,15 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
-// A relay topic passes copies of its records on to other topics. Its "named topics" are those that its settings name: the
-// targets of its routes, and its alternate, failed and check topics.
-//
-// A relay topic can hold a record back. A "timer" waits for its due time, and a "half message" for its producer's commit or
-// rollback. If that decision is late, the broker asks for it with a "check", a record in the check topic.
-//
-// A causes[K] collects partitions by the cause K that they share. causes.problems then makes one Problem for each cause.
-
 const (
-	// blockedFailure is how long a target may refuse copies before the warning becomes a failure. A short time is normal
-	// whenever the target's leader changes.
+	// blockedFailure is how long a target may refuse forwarded records before the warning becomes a failure. A short time is
+	// normal whenever the target's leader changes.
 	blockedFailure = 10 * time.Second
 	// leastOverdue is how late a timer or a check must be for a warning.
 	leastOverdue = 30 * time.Second
 )
 
-// Relays finds what keeps relay topics from passing records on. It leaves partitions without a leader
-// to [Partitions].
+// Relays finds what keeps relay topics from forwarding records. It leaves partitions without a leader to [Partitions].
 func Relays(topics []RelayTopic) []Problem {
 	problems := append(relayLeaders(topics), fullRelayLeaders(topics)...)
 	relays := map[string]bool{}
@@ -92,7 +83,7 @@ func relayLeaders(topics []RelayTopic) []Problem {
 // fullRelayLeaders finds the brokers that refuse records at their limit of memory.
 func fullRelayLeaders(topics []RelayTopic) []Problem {
 	var found causes[int32]
-	// These take the memory of each leader: records that are not passed on yet, and ids that are remembered for deduplication.
+	// These take the memory of each leader: records that are not forwarded yet, and ids that are remembered for deduplication.
 	pending, ids := map[int32]int64{}, map[int32]int64{}
 	for _, t := range topics {
 		for _, p := range t.Partitions {
@@ -123,7 +114,7 @@ func fullRelayLeaders(topics []RelayTopic) []Problem {
 // unusableTopics finds named topics that were deleted, or have become relay topics. relays has the names of all relay topics.
 func unusableTopics(t *RelayTopic, relays map[string]bool) (problems []Problem) {
 	for _, name := range t.NamedTopics() {
-		role, effect, howToStopUsing := t.RoleOf(name) // three parts of the sentences below
+		role, effect, howToStopUsing := t.RoleOf(name)
 		switch {
 		case t.IsMissing(name):
 			problems = append(problems, Problem{
@@ -144,8 +135,8 @@ func unusableTopics(t *RelayTopic, relays map[string]bool) (problems []Problem) 
 	return problems
 }
 
-// WeakTopics returns a warning for each named topic that accepts only smaller records than its relay topic, or is less
-// durable. That matters because the relay topic deletes a record once its copies are written.
+// WeakTopics returns a warning for each named topic that accepts only smaller records than its relay topic, or is less durable.
+// That matters because the relay topic deletes a record once it has been forwarded.
 func WeakTopics(t *RelayTopic) (problems []Problem) {
 	for _, weak := range t.Weak {
 		problems = append(problems, Problem{
@@ -160,8 +151,8 @@ func WeakTopics(t *RelayTopic) (problems []Problem) {
 	return problems
 }
 
-// blockedTargets returns a problem for each topic that does not take its copies. Each partition of the relay topic lists in Blocked
-// the target partitions for which its copies wait, with the longest wait first.
+// blockedTargets returns a problem for each topic that does not take its forwarded records. Each partition of the relay topic lists
+// in Blocked the target partitions for which its records wait, with the longest wait first.
 func blockedTargets(t *RelayTopic) (problems []Problem) {
 	type target struct {
 		first      relaystatus.Blocked // the first of its blocked partitions that was found; the problem quotes its error
@@ -205,8 +196,8 @@ func blockedTargets(t *RelayTopic) (problems []Problem) {
 	return problems
 }
 
-// blockedForMS estimates how long a target partition has blocked the copies of a relay partition. It uses only the times of the
-// relay partition's leader, because this host's clock may differ.
+// blockedForMS estimates how long a target partition has blocked the records of a relay partition. It uses only the times of
+// the relay partition's leader, because this host's clock may differ.
 func blockedForMS(relay RelayPartition, target relaystatus.Blocked) int64 {
 	// Blocked[0] has waited for at most OverdueMS, the longest wait of anything in the relay partition. A target that became
 	// blocked later has waited that much less.

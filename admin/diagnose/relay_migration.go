@@ -2,9 +2,6 @@ package diagnose
 
 import "fmt"
 
-// A relay topic passes its records on to other topics, its targets. A record is "pending" until it has been passed on. It may
-// wait for its due time (a timer), or for a commit or a rollback (a half message). Kafka has no relay topics.
-
 // RelaySteps says what to do about relay topics before Kafka replaces the brokers.
 const RelaySteps = "Let producers write to the targets instead, wait until nothing is pending, and delete the relay topics. " +
 	"Until then leave them out of MirrorMaker, because their targets have the records already."

@@ -10,14 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
-// The leaders of a relay topic copy its records to other topics, at once, after a delay, or after the producer has committed
-// them. The settings of a relay topic name these other topics, the "named topics":
-//
-//   - The target of a route gets the records that meet the route's condition.
-//   - The alternate topic gets the records that match no route.
-//   - The failed topic gets the records that cannot be passed on.
-//   - The check topic gets checks, which ask the producing service to commit or roll back a record that is still undecided.
-
 // RelayTopic is a relay topic with its settings and the reports of its leaders. "gracchus relay
 // describe --json" prints it, so the JSON names must not change.
 type RelayTopic struct {
@@ -43,7 +35,7 @@ type WeakTopic struct {
 	Lacks []string // such as "min.insync.replicas=1 instead of 2"
 }
 
-// RelayRoute copies the records that meet a condition to a target topic.
+// RelayRoute forwards the records that meet a condition to a target topic.
 type RelayRoute struct {
 	Target    string `json:"target"`
 	Condition string `json:"condition"`
@@ -124,8 +116,8 @@ func (t *RelayTopic) RoleOf(name string) (role, effect, advice string) {
 // IsMissing reports whether a named topic does not exist.
 func (t *RelayTopic) IsMissing(topic string) bool { return slices.Contains(t.Missing, topic) }
 
-// BlockedName returns the name of a partition that does not accept the relay's copies, such as "orders-3". If the partitions
-// of its topic are not known, it returns only the topic's name.
+// BlockedName returns the name of a partition that does not accept forwarded records, such as "orders-3". If the partitions of
+// its topic are not known, it returns only the topic's name.
 func BlockedName(b relaystatus.Blocked) string {
 	if b.Partition < 0 {
 		return b.Topic

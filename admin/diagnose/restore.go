@@ -7,8 +7,6 @@ import (
 
 // The command gracchus restore puts the cluster's metadata back from a backup. That metadata may be older than the logs on the
 // brokers' disks. Where acting on it could do harm, the brokers hold a topic back until the operator decides.
-//
-// A relay topic is a topic whose records the brokers pass on to other topics, as its "routes" say. A queue is a share group.
 
 // PendingTopic is a topic that waits for the operator after gracchus restore.
 type PendingTopic struct {
@@ -57,7 +55,7 @@ func Restore(pending []PendingTopic) []Problem {
 		kind   PendingKind
 		broker int32
 	}
-	var found causes[cause] // counts the topics of each cause, and keeps the names of the first few
+	var found causes[cause]
 	// The operator should mend the kinds in this order.
 	kinds := []PendingKind{StrayLogs, MissingLogs, LostRelay, RecreatedRelay, OldRelay, LostQueue, OldQueues, OldSettings}
 	for _, kind := range kinds {

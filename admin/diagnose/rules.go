@@ -10,8 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// This file has the problems of the rules for topics.
-
 const alterRules = "gracchus config alter broker --default"
 
 // BrokenRules returns a problem for each stored rule with a mistake.

@@ -7,8 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
 )
 
-// This file corrects misspelt names of the broker settings that are for one listener.
-
 // cutListener splits a name of the form listener.name.LISTENER.REST.
 func cutListener(name string) (listener, rest string, ok bool) {
 	after, ok := strings.CutPrefix(name, listenerPrefix)

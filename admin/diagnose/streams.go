@@ -74,7 +74,6 @@ func StreamsWouldNotBeReady(group string, s *Streams) []Problem {
 	return []Problem{p.affecting([]string{group})}
 }
 
-// fault is a kind of cause for the state NotReady.
 type fault int
 
 const (
@@ -102,7 +101,6 @@ var remedies = map[fault]struct{ condition, do string }{
 	tooLarge: {"the topology is too large", "split the application, or let it read fewer partitions."},
 }
 
-// suspect is a possible cause.
 type suspect struct {
 	fault         fault
 	detail        string

@@ -12,14 +12,14 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 )
 
-// TieredTopics finds what keeps leaders from copying, reading and deleting remote segments.
+// TieredTopics finds what keeps leaders from uploading, reading and deleting remote segments.
 func TieredTopics(topics []TieredTopic, now time.Time) []Problem {
 	problems := append(tierFailures(topics, now), lateCopies(topics, now)...)
 	Sort(problems)
 	return problems
 }
 
-// A leader reports each failure of tiered storage as an operation, such as a copy, and a cause. The next two tables have the
+// A leader reports each failure of tiered storage as an operation, such as an upload, and a cause. The next two tables have the
 // words for both.
 
 // tierCause describes a cause of package tierstatus. The field why completes "because ...", and the field do is the advice.
@@ -67,7 +67,7 @@ var tierOperations = map[string]tierOperation{
 // tierFailures returns one problem for each operation and cause, with the error that has lasted longest.
 func tierFailures(topics []TieredTopic, now time.Time) []Problem {
 	type kind struct{ operation, cause string }
-	var found causes[kind] // collects the affected partitions for each kind
+	var found causes[kind]
 	oldest, leaders := map[kind]tierstatus.Failure{}, map[kind][]int32{}
 	for _, t := range topics {
 		for _, p := range t.Partitions {
@@ -110,10 +110,10 @@ func tierFailures(topics []TieredTopic, now time.Time) []Problem {
 	})
 }
 
-// lateCopies finds segments that have waited long for their copy to the remote store, although no copy fails.
+// lateCopies finds segments that have waited long for their upload, although no upload fails.
 func lateCopies(topics []TieredTopic, now time.Time) []Problem {
-	// p.Unstable means that the oldest waiting segment cannot be copied yet, because it has an open transaction or unreplicated
-	// records. Such partitions get a problem of their own, so p.Unstable is the key of these three variables.
+	// p.Unstable means that the oldest waiting segment cannot be uploaded yet, because it has an open transaction or
+	// unreplicated records. Such partitions get a problem of their own, so p.Unstable is the key of these three variables.
 	var found causes[bool]
 	longest, bytes := map[bool]time.Duration{}, map[bool]int64{}
 	for _, t := range topics {

@@ -89,7 +89,7 @@ func brokersWithoutTiering(brokers []TierBroker, topics []TieredTopic) []Problem
 			}
 		}
 	}
-	b := listOf(off) // b.subject is "Broker 1" or "Brokers 1, 2", and b.either chooses the singular or the plural
+	b := listOf(off)
 	p := Problem{
 		Level: Warning,
 		Check: CheckTieredOff,

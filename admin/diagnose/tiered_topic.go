@@ -50,17 +50,17 @@ type TieredTopic struct {
 }
 
 // The values of TieredPartition.State. They follow from the report (a tierstatus.Partition) that a Gracchus leader gives about
-// its copying of segments to the remote store.
+// its uploads.
 const (
 	TierOK          = "ok"
-	TierBehind      = "behind"       // a rolled segment has waited long for its copy
+	TierBehind      = "behind"       // a rolled segment has waited long for its upload
 	TierFailing     = "failing"      // the leader reports failures
 	TierLoading     = "loading"      // the leader reads the list of remote segments
 	TierOffsetsOnly = "offsets-only" // the leader gives only offsets and no report, as Kafka does
 	TierUnknown     = "unknown"      // there is no leader, or it does not respond
 )
 
-// leastBehind is how long a segment must have waited for its copy before the partition gets the state TierBehind.
+// leastBehind is how long a segment must have waited for its upload before the partition gets the state TierBehind.
 const leastBehind = 10 * time.Minute
 
 // TieredPartition is a partition of a tiered topic. Its offsets and sizes, such as End and RemoteBytes, are fields of the embedded
@@ -81,7 +81,6 @@ func NewTieredPartition(id, leader int32, replicas []int32) TieredPartition {
 	return p
 }
 
-// clearRemote marks the figures about the remote store as unknown.
 func (p *TieredPartition) clearRemote() {
 	p.Copied = Unknown
 	p.RemoteBytes = Unknown
@@ -113,7 +112,7 @@ func (p *TieredPartition) SetReport(r tierstatus.Partition, now time.Time) {
 	}
 }
 
-// waited returns how long the oldest rolled segment has waited for its copy.
+// waited returns how long the oldest rolled segment has waited for its upload.
 func (p *TieredPartition) waited(now time.Time) time.Duration {
 	if p.BehindSegments <= 0 || p.BehindSinceMS <= 0 {
 		return 0
@@ -122,13 +121,13 @@ func (p *TieredPartition) waited(now time.Time) time.Duration {
 }
 
 // LogBytes estimates the size of the whole log, or returns [Unknown]. It adds to the remote bytes only the part of the local bytes
-// that is not copied yet, so that records in both tiers count once. It assumes that all local records have the same size.
+// that is not uploaded yet, so that records in both tiers count once. It assumes that all local records have the same size.
 func (p *TieredPartition) LogBytes() int64 {
 	if p.RemoteBytes < 0 {
-		return p.RemoteBytes // unknown
+		return p.RemoteBytes
 	}
 	localRecords := p.End - p.LocalStart
-	if localRecords <= 0 { // there is nothing to add
+	if localRecords <= 0 {
 		return p.RemoteBytes
 	}
 	firstUncopied := p.Copied + 1 // Copied is the highest offset in the remote store
@@ -139,7 +138,7 @@ func (p *TieredPartition) LogBytes() int64 {
 // TierTotal has the sums of tiered partitions in bytes. A sum is [Unknown] if no partition has a value.
 type TierTotal struct {
 	Local, Remote int64
-	Behind        int64 // the size of the rolled segments that are not copied yet
+	Behind        int64 // the size of the rolled segments that are not uploaded yet
 	Uncounted     int   // how many partitions are not in the sums, because their remote size is unknown
 }
 

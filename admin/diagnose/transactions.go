@@ -71,7 +71,6 @@ func (p *TransactionPartition) HeldBack() int64 {
 // LongTransaction is the age from which an open transaction is a problem.
 const LongTransaction = 30 * time.Second
 
-// mostTransactions is how many transactions get a problem of their own.
 const mostTransactions = 10
 
 // Transactions finds the transactions that hold back read_committed consumers: those that hang, and
@@ -105,7 +104,7 @@ func (t *Transaction) problem(now time.Time) Problem {
 			held = append(held, fmt.Sprintf("%s-%d", part.Topic, part.Partition))
 		}
 	}
-	p := Problem{Level: Warning, Check: CheckLongTransaction}.affecting(held) // sets p.Total to the number of these partitions
+	p := Problem{Level: Warning, Check: CheckLongTransaction}.affecting(held)
 	age := now.Sub(t.Since).Round(time.Second)
 	waits := fmt.Sprintf("consumers with read_committed wait for it in %s", number(p.Total, "partition", "partitions"))
 	// The command names the producer id, because a transactional id might need quotes for a shell.

@@ -34,9 +34,7 @@ type waitCause struct {
 
 // Waits describes partitions that wait for replicas. Those that wait for the same brokers are one problem.
 func Waits(waits []replicastatus.Wait) []Problem {
-	var found causes[waitCause] // counts the partitions of each cause, and keeps the names of the first few
-	// If many brokers are dead, the partitions wait for many different sets of them, and each set would be a problem of its own.
-	// So for each kind, only the first few sets get a key of their own. All later sets share one key, and thus one problem.
+	var found causes[waitCause]
 	var sets brokerSets[waitKind]
 	firstEndAt := map[waitCause]time.Time{}
 	for _, w := range SpreadOverTopics(waits) {
@@ -75,8 +73,7 @@ func inTurns(waits []replicastatus.Wait) []replicastatus.Wait {
 	return slices.Concat(turns...)
 }
 
-// describe returns the problem of n partitions that wait for the brokers b. b.either chooses its first text for one broker, and its
-// second for several.
+// describe returns the problem of n partitions that wait for the brokers b.
 func (k waitKind) describe(n int, b brokerList, firstEndAt time.Time) Problem {
 	if k.followsRestore {
 		// Use the same text as the check of partitions, which also reports those that have no leader after a restore.

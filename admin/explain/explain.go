@@ -60,7 +60,7 @@ func For(err error, message, format string, args ...any) error {
 	if !errors.As(err, &known) {
 		return fmt.Errorf("%s: %w", resource, err)
 	}
-	cause := causeOf(known, message) // a more specific error that the message reveals, or nil
+	cause := causeOf(known, message)
 	sentence, usual := sentences[known]
 	// These codes have many possible reasons, and only the broker's message says which one applies.
 	messageIsBetter := known == kerr.PolicyViolation || known == kerr.InvalidTopicException || known == kerr.InvalidRecord

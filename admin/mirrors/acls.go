@@ -15,9 +15,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// A mirror copies topics from another cluster, the source, and it can also copy the source's ACLs. The controller does that,
-// in periodic rounds. Each broker describes its work for mirrors in a report, which is a special entry in a DescribeConfigs
-// response. Only the controller's report has the field Stored, with the settings of all mirrors from ZooKeeper.
+// The controller copies the source's ACLs in its rounds. Only its report has the field Stored, with the settings of all mirrors
+// from ZooKeeper.
 
 // ACLCopy is the status of the copy of a source's ACLs. If several mirrors have the same source, only one of them copies the
 // ACLs.
@@ -53,7 +52,7 @@ func aclCopyOf(mirror string, stored *mirrorstatus.Stored, reports []admin.Repor
 // ACLProblems returns why the ACLs here may differ from the source's, although a mirror should copy them. It returns nothing
 // while the controller cannot reach the source; NotCompared reports that.
 func (m *Mirror) ACLProblems() (all Obstacles) {
-	if !m.Compared { // the controller's last round has not reached the source
+	if !m.Compared {
 		return nil
 	}
 	if a := m.ACLs; a.Mirror != "" && a.State != mirrorstatus.Following {
@@ -85,7 +84,7 @@ func PreviewACLs(ctx context.Context, client *kgo.Client, name string) (preview 
 }
 
 // EndACLs turns off the copy of the source's ACLs, even if another mirror of that source does the copying. It is one step of a
-// Switch, which makes the copied topics take writes in this cluster. EndACLs needs no broker but the controller.
+// Switch. EndACLs needs no broker but the controller.
 //
 // After EndACLs has returned, a new ACL of the source is not copied, and a new ACL of this cluster is not removed. That holds
 // even for a round that is under way, because the controller reads the setting again before it applies changes.
@@ -106,6 +105,6 @@ func (s *Switch) EndACLs(ctx context.Context) error {
 		if aclMirror := aclMirrorOf(s.Mirror, got.Report.Stored); aclMirror != "" {
 			return pauseACLs(ctx, s.Client, aclMirror)
 		}
-		return nil // no mirror copies the ACLs
+		return nil
 	})
 }

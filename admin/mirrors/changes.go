@@ -12,8 +12,8 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
-// A mirror copies topics from another cluster, the source. It is defined by settings in the dynamic configuration for all
-// brokers, and each of its topics has settings that name the mirror and the topic's state. This file changes both kinds.
+// A mirror is defined by settings in the dynamic configuration for all brokers, and each of its topics has settings that name
+// the mirror and the topic's state. This file changes both kinds.
 
 // topicsPerRequest limits how long one request takes, because a broker writes the settings of one topic after the other.
 const topicsPerRequest = 200
@@ -36,17 +36,16 @@ func Store(ctx context.Context, client *kgo.Client, name string, old, next map[s
 
 // alterMirrors sets and removes settings and notes of mirrors, all at once.
 func alterMirrors(ctx context.Context, client *kgo.Client, set []admin.Property, remove []string) error {
-	allBrokers := admin.Resource{Type: kmsg.ConfigResourceTypeBroker} // a broker resource without a name
+	allBrokers := admin.Resource{Type: kmsg.ConfigResourceTypeBroker}
 	return allBrokers.Alter(ctx, toController{client}, set, remove)
 }
 
-// removeMirrorSetting removes one setting of a mirror.
 func removeMirrorSetting(ctx context.Context, client *kgo.Client, mirror, key string) error {
 	return Store(ctx, client, mirror, map[string]string{key: ""}, nil)
 }
 
-// Delete deletes a mirror whose topics are all promoted, which means that they no longer follow the source, and take writes. The
-// topics lose the mirror's name. They keep the state "promoted", as a sign that their topic ids came from the source.
+// Delete deletes a mirror whose topics are all promoted. The topics lose the mirror's name. They keep the state "promoted", as a
+// sign that their topic ids came from the source.
 func Delete(ctx context.Context, client *kgo.Client, m *Mirror) error {
 	if err := alterTopics(ctx, client, m.Names(), deletionOf(mirrorconfig.TopicMirror)); err != nil {
 		return err
@@ -54,7 +53,6 @@ func Delete(ctx context.Context, client *kgo.Client, m *Mirror) error {
 	return Store(ctx, client, m.Name, m.Settings, nil)
 }
 
-// settingChange sets or deletes one setting of a topic.
 type settingChange = kmsg.IncrementalAlterConfigsRequestResourceConfig
 
 // setting returns the change of a topic's setting. An empty value deletes it.
@@ -65,12 +63,10 @@ func setting(name, value string) settingChange {
 	return settingChange{Name: name, Value: &value}
 }
 
-// deletionOf returns the change that deletes a topic's setting.
 func deletionOf(name string) settingChange {
 	return settingChange{Op: kmsg.IncrementalAlterConfigOpDelete, Name: name}
 }
 
-// toState returns the change of a topic's settings that requests a mirror state.
 func toState(state mirrorconfig.State) settingChange {
 	return setting(mirrorconfig.TopicState, string(state))
 }
@@ -118,7 +114,6 @@ func alterAllOrNone(ctx context.Context, client *kgo.Client, topics []string, ch
 	return alterTopics(ctx, client, topics, changes...)
 }
 
-// toController sends all requests to the controller.
 type toController struct{ client *kgo.Client }
 
 func (c toController) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {

@@ -11,11 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// This file lists what keeps a mirror from copying ("following") everything of its source cluster. It sends no requests.
-// Obstacles.add appends an obstacle that can go away by itself, and Obstacles.addLasting appends one that needs an operator.
-//
-// A topic's State (package mirrorconfig) tells its leaders what to do. A partition's State (package mirrorstatus) is what its
-// leader reports.
+// This file lists what keeps a mirror from following its source completely. It sends no requests.
 
 func (t Topic) partitionName(i int) string { return t.Name + "-" + strconv.Itoa(i) }
 
@@ -35,13 +31,11 @@ func (m *Mirror) NotFollowingExcept(except ...mirrorstatus.State) (all Obstacles
 	return all
 }
 
-// notFollowing returns everything that should follow the source, but does not.
 func (m *Mirror) notFollowing() Obstacles { return m.NotFollowingExcept() }
 
 // copyObstacles is NotFollowingExcept without the skipped topics, which are not meant to be copied.
 func (m *Mirror) copyObstacles() Obstacles { return m.NotFollowingExcept(mirrorstatus.Skipped) }
 
-// partitionsNotIn returns an obstacle for each partition that is not in the given state.
 func (t Topic) partitionsNotIn(state mirrorstatus.State) (all Obstacles) {
 	if len(t.Partitions) == 0 {
 		all.add(t.Name, "the topic is still being created here")
@@ -86,7 +80,7 @@ func (m *Mirror) logStartObstacles() (all Obstacles) {
 }
 
 // NotSearching returns an obstacle if some topics follow, but the mirror no longer searches the source for new topics. A switch
-// of the clients to this cluster ends the search by clearing the setting Topics, the pattern of the topics to copy.
+// ends the search by clearing the setting Topics, the pattern of the topics to copy.
 func (m *Mirror) NotSearching() (all Obstacles) {
 	if m.Settings[mirrorconfig.Topics] == "" && len(m.Names(mirrorconfig.Following)) > 0 {
 		all.add("new topics", SearchEndedMessage)

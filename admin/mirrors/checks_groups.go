@@ -8,9 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// A mirror copies topics and the offsets of groups from another cluster, the source. A topic or a group "follows" while it is being
-// copied. A switch ends the copy, and "promotes" the topics, so that they take writes here. This file lists the problems of groups
-// as Obstacles. It sends no requests.
+// This file lists the problems of groups as Obstacles. It sends no requests.
 
 // GroupProblems returns why groups do not follow completely.
 func (m *Mirror) GroupProblems() Obstacles { return m.groupObstaclesBy(mirrorstatus.Group.Problem) }

@@ -8,8 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// This file lists what a switch must still wait for. A switch promotes a mirror's topics: they stop following the source cluster, and
-// take writes here. The functions only inspect a Mirror, and send no requests.
+// This file lists what a switch must still wait for. The functions only inspect a Mirror, and send no requests.
 //
 // A topic's State goes from Following through Stopping, in which the leaders end the copy, to Promoted. A partition's State is what
 // its leader reports, and may lag behind: a topic can be Promoted while a partition takes no writes yet.

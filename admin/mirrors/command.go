@@ -11,8 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// Command has what the commands that change a mirror share. A mirror copies topics from another cluster. The commands are Switch
-// (the copies begin to take writes), Follow (existing topics become copies), and Drill (a test with writes that are discarded).
+// Command has what the commands that change a mirror share. These are Switch, Follow and Drill.
 type Command struct {
 	Client   *kgo.Client
 	Mirror   string
@@ -22,7 +21,6 @@ type Command struct {
 	rewound []string // the groups whose offsets the command has lowered
 }
 
-// waitsFor passes the reason for a wait to c.Waiting.
 func (c *Command) waitsFor(err error) {
 	if err != nil && c.Waiting != nil {
 		c.Waiting(err)
@@ -77,6 +75,6 @@ func (m *Mirror) keepOnly(topics []string) *Mirror {
 func (m *Mirror) keep(wanted func(topic string) bool) *Mirror {
 	m.Topics = slices.DeleteFunc(m.Topics, func(t Topic) bool { return !wanted(t.Name) })
 	m.Problems = slices.DeleteFunc(m.Problems, func(p mirrorstatus.Problem) bool { return !wanted(p.Topic) })
-	m.selects = wanted // m remembers which topics the command is about
+	m.selects = wanted
 	return m
 }

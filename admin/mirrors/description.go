@@ -9,10 +9,6 @@ import (
 )
 
 // This file has the table and the notes that describe a mirror. The commands and the console both show them.
-//
-// A mirror copies topics and the offsets of groups from another cluster, the source, to this one ("here"). A topic "follows" while
-// it is being copied. A "switch" moves the clients here, and "promotes" the copies to topics that take writes. In a "drill", the
-// copies take writes as a test, and discard them afterwards. A "queue" is a share group, and its members are "workers".
 
 // Row is one partition in the table of a mirror. A number is −1 if it is unknown, or has no meaning in the partition's state.
 type Row struct {
@@ -52,10 +48,10 @@ func (m *Mirror) Rows() (rows []Row) {
 
 // sourceEndAndLag returns the source's end offset for partition i, and how many records this cluster lacks.
 func (t Topic) sourceEndAndLag(i int) (sourceEnd, lag int64) {
-	report := t.Partitions[i] // from the partition's leader
+	report := t.Partitions[i]
 	if report.State == mirrorstatus.Promoted && i < len(t.SourceEnds) {
 		// The leader no longer fetches from the source, so its report lacks the source's present end. t.SourceEnds has it.
-		copyEnd := report.Copied // the offset after the last copied record
+		copyEnd := report.Copied
 		return t.SourceEnds[i], lagAfterPromotion(copyEnd, t.SourceEnds[i])
 	}
 	// Two states of the whole topic have no meaningful lag. A fenced topic refuses producers, because its clients move away to
@@ -85,22 +81,22 @@ func (m *Mirror) Notes() []string {
 	inBothClusters := func(g mirrorstatus.Group) bool { return g.MembersAtSource && g.MembersHere }
 	return slices.Concat(
 		m.Errors,
-		m.notFollowing().Lines(), // what should follow the source but does not
+		m.notFollowing().Lines(),
 		m.unfinishedPromotions().Lines(),
-		m.truncationObstacles().Lines(), // topics that are removing the records which the source lacks
+		m.truncationObstacles().Lines(),
 		m.DrillObstacles().Lines(),
-		m.UncopiedRecords().Lines(),   // promoted topics for which the source has more records
-		m.DeletedBeforeCopy().Lines(), // records that the source has deleted before they were copied
+		m.UncopiedRecords().Lines(),
+		m.DeletedBeforeCopy().Lines(),
 		m.GroupProblems().Lines(),
 		m.ACLProblems().Lines(),
 		m.ACLsLeftPaused().Lines(),
-		m.logStartObstacles().Lines(), // partitions that start at a later offset than at the source
-		m.NotSearching().Lines(),      // the mirror no longer looks for new topics
+		m.logStartObstacles().Lines(),
+		m.NotSearching().Lines(),
 		m.AheadNote(),
 		m.BacklogNotes(),
-		m.StreamsNotes(),          // Kafka Streams applications that could not continue here
-		m.Expired().Lines(),       // records that the mirror's own retention has deleted
-		m.awaitingTurns().Lines(), // partitions that wait because others are copied first
+		m.StreamsNotes(),
+		m.Expired().Lines(),
+		m.awaitingTurns().Lines(),
 		m.GroupNote("these groups have members in both clusters, so records are processed twice", inBothClusters),
 	)
 }

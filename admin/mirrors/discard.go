@@ -7,8 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// This file truncates mirrored logs at their forks, the offsets from which they differ from the source cluster's logs. The topics can
-// then follow the source again.
+// This file truncates mirrored logs at their forks. The topics can then follow the source again.
 //
 //  1. BeginTruncation puts the topics into the state Discarding, in which the brokers truncate the logs.
 //  2. FinishTruncation waits until each leader reports its partition as Discarded, and sets the topics to Following again.

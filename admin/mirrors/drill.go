@@ -12,18 +12,14 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// A mirror's topics normally follow another cluster, the source: their leaders copy its records, and refuse producers. This file begins
-// a drill and describes it. drill_end.go ends it.
-//
-// A topic's State (package mirrorconfig) tells its leaders what to do. A partition's State (package mirrorstatus) is how far its
-// leader has come. An Obstacle is something that a step still waits for, and the method await polls until there is none.
+// This file begins a drill and describes it. drill_end.go ends it.
 
 // Drill tests a standby cluster. It lets a mirror's topics take writes for a while, then removes these writes and restores
 // the groups' offsets. It works without the source, and changes no setting of the mirror. If it is interrupted, it can
 // be repeated.
 type Drill struct {
-	Command                       // has the fields Client, Mirror (the name) and Patience (how long to wait)
-	Topics  *mirrorconfig.Pattern // nil selects all topics
+	Command
+	Topics *mirrorconfig.Pattern // nil selects all topics
 }
 
 // Find describes the mirror with only the topics that the pattern selects. It fails unless all brokers know drills.
@@ -66,7 +62,7 @@ func (t Topic) leadersNotInDrill() Obstacles { return t.partitionsNotIn(mirrorst
 func (d *Drill) AwaitBegun(ctx context.Context, topics []string) (*Mirror, error) {
 	return d.await(ctx, topics, func(t Topic) Obstacles {
 		if t.State == mirrorconfig.DrillStarting || t.State == mirrorconfig.Drill {
-			return t.leadersNotInDrill() // the topic is set to a drill, but its leaders may not take writes yet
+			return t.leadersNotInDrill()
 		}
 		return nil // no drill is beginning in this topic
 	})

@@ -12,10 +12,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// In a drill, a mirror's topics stop following the source cluster, and take writes as a test. This file ends a drill: it truncates the
-// logs to where the copied records end (Topic.CopyEnds), restores the groups' offsets, and lets the topics follow again.
-//
-// An Obstacle is something that a step still waits for, and the method await polls until there is none.
+// This file ends a drill: it truncates the logs to where the copied records end (Topic.CopyEnds), restores the groups' offsets, and
+// lets the topics follow again.
 
 // CheckGroups returns an error while a group that reads the drill's topics has members. The end of the drill lowers the groups'
 // offsets, which is not possible for such a group.
@@ -73,8 +71,8 @@ func (t Topic) leadersNotTruncated() (all Obstacles) {
 		return nil
 	}
 	for i, p := range t.Partitions {
-		// HasFork shows that the leader has seen DrillEnding, and has read the offset at which it must truncate (the "fork").
-		// The flag stays set after the truncation. A leader without it might still take writes.
+		// HasFork shows that the leader has seen DrillEnding, and has read the fork. The flag stays set after the truncation. A
+		// leader without it might still take writes.
 		knowsWhereToTruncate := p.HasFork
 		truncationIsPending := p.AwaitsEpoch // the leader will truncate when it gets its next leader epoch
 		isBackAtCopyEnd := i < len(t.CopyEnds) && p.End <= t.CopyEnds[i]

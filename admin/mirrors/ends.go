@@ -7,16 +7,15 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
-// This file tracks the log end offsets of the source, the cluster that a mirror copies. A switch needs them before it lets the copies
-// take writes. The switch calls Refresh again and again, and each call returns a Mirror with the source's present ends.
+// This file tracks the log end offsets of the source. A switch needs them before it lets the copies take writes. The switch calls
+// Refresh again and again, and each call returns a Mirror with the source's present ends.
 //
-// A quietTracker shows that the source's producers have stopped. The switch can also stop the producers itself, with a "fence" that
-// makes the source's topics refuse writes. It sets the fence only when a lagTracker shows that the copy is close behind.
+// A quietTracker shows that the source's producers have stopped. The switch can also stop the producers itself, with a fence. It sets
+// the fence only when a lagTracker shows that the copy is close behind.
 
 // quietTracker has, for each topic, the source's end offsets and the time since which they have not changed.
 type quietTracker map[string]seenEnds
 
-// seenEnds are the end offsets of one topic at the source.
 type seenEnds struct {
 	ends       []int64 // by partition; −1 if unknown
 	recordedAt time.Time

@@ -15,14 +15,11 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// A mirror copies topics from a source cluster to this one. Such a topic has the state Following. A Switch promotes it: its
-// state becomes Stopping, and then Promoted, which means that producers can write to it here.
-
 // Fence makes topics of a mirror's source refuse producers, so that a promotion loses no record. Transactions that have begun can
 // still end.
 type Fence struct {
-	fenceKind                       // has the methods prepare, add, check, remove and fencedByTopic
-	OnSet     func(topics []string) // is called when all brokers obey the fence of these topics
+	fenceKind
+	OnSet func(topics []string) // is called when all brokers obey the fence of these topics
 
 	lag       lagTracker      // tells whether the copy's lag is small enough to set the fence
 	obeyed    map[string]bool // the topics whose fence all brokers obey
@@ -36,7 +33,6 @@ const obeyTimeout = 5 * time.Second
 type fenceKind interface {
 	// prepare returns an error if the topics cannot get a fence.
 	prepare(ctx context.Context, topics []string) (preparation, error)
-	// fencedByTopic returns a map that is true for the topics that have a fence.
 	fencedByTopic(ctx context.Context, topics []string) (map[string]bool, error)
 	add(ctx context.Context, topics []string) error
 	// check returns an error unless all brokers obey the fences.
@@ -46,10 +42,8 @@ type fenceKind interface {
 	Removal() string
 }
 
-// notObeyed is the format with which fenceKind.check names a broker.
 const notObeyed = "broker %d of the source does not obey the fence yet"
 
-// preparation is the result of fenceKind.prepare.
 type preparation struct {
 	alreadyFenced map[string]bool // by topic
 	warnings      []string        // about the limits of this kind of fence

@@ -16,8 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// Before clients switch from a mirror's source cluster to the copy, a "fence" makes the source's topics refuse producers, so
-// that the switch loses no record. This file has the fence for sources that can only do that with ACLs.
+// This file has the fence for sources that can only refuse producers with ACLs.
 
 // aclFence fences topics with an ACL that denies Write to all users. It does not stop super users. It implements fenceKind.
 type aclFence struct{ source *kgo.Client }
@@ -41,7 +40,6 @@ func denyWrite(topic *string) admin.ACLFilter {
 	}
 }
 
-// prepare returns an error if the topics cannot get a fence. Its result also says which topics have one already.
 func (f aclFence) prepare(ctx context.Context, topics []string) (preparation, error) {
 	all, err := admin.AllACLs(ctx, f.source)
 	if errors.Is(err, kerr.SecurityDisabled) { // NewFence has already found that the other kind of fence is not available
@@ -89,7 +87,6 @@ func deniedTopics(ctx context.Context, from kmsg.Requestor) (map[string]bool, er
 	return deniedBy(found), err
 }
 
-// deniedBy returns the topics for which acls contains a fence.
 func deniedBy(acls []admin.ACL) map[string]bool {
 	denied := map[string]bool{}
 	for _, a := range acls {

@@ -16,9 +16,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// stateFence implements fenceKind. A fence makes topics of a mirror's source cluster refuse producers, so that the producers can
-// move to the copy without a loss. A stateFence sets the topic setting mirrorconfig.TopicState to "fenced", which works only if
-// the source runs Gracchus. Unlike an ACL, the setting also stops super users.
+// stateFence fences a topic by setting mirrorconfig.TopicState to "fenced", which works only if the source runs Gracchus. Unlike
+// an ACL, the setting also stops super users.
 type stateFence struct{ source *kgo.Client }
 
 // Removal returns the command with which an operator removes the fence by hand.
@@ -48,7 +47,7 @@ func (f stateFence) fencedByTopic(ctx context.Context, topics []string) (map[str
 			continue
 		}
 		if err == nil {
-			err = explain.Code(r.ErrorCode, r.ErrorMessage, "topic %s", name) // nil for the code 0
+			err = explain.Code(r.ErrorCode, r.ErrorMessage, "topic %s", name)
 		}
 		fenced[name] = false
 		for _, value := range r.Configs { // has only the state, and is empty if the topic has none

@@ -14,11 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// A topic "follows" while a mirror copies it from another cluster, the source, to this one ("here"). A switch "promotes" the topic,
-// so that it takes writes here. A fenced topic refuses producers, because the other cluster has taken over.
-//
-// A command calls Plan to select and check the topics, Begin to let them follow, and Compare to find those that have "diverged":
-// they have records that the source lacks. Each step repeats after an error, for up to f.Patience (see Poll).
+// A command calls Plan to select and check the topics, Begin to let them follow, and Compare to find those that have diverged. Each
+// step repeats after an error, for up to f.Patience (see Poll).
 
 // Follow makes topics that already exist here follow a mirror, for example on the way back after a switch. It also repairs
 // diverged topics. If it is interrupted after any step, it can be repeated.
@@ -51,7 +48,7 @@ func (f *Follow) Plan(ctx context.Context) (plan *FollowPlan, err error) {
 		if err != nil {
 			return err
 		}
-		candidates, err := f.candidates(ctx, m) // the selected topics that do not follow yet, each with the controller's verdict
+		candidates, err := f.candidates(ctx, m)
 		if err != nil {
 			return err
 		}
@@ -82,10 +79,10 @@ func (f *Follow) plan(ctx context.Context, m *Mirror, candidates map[string]mirr
 			return nil, fmt.Errorf("topic %s: %s", name, c.Error)
 		}
 		if c.Refusal != "" {
-			plan.Refused.addLasting(name, "%s", c.Refusal) // "lasting": waiting will not help
+			plan.Refused.addLasting(name, "%s", c.Refusal)
 			continue
 		}
-		found, err := f.compareStarts(m, name, c, logs) // compares the log start offsets of both clusters
+		found, err := f.compareStarts(m, name, c, logs)
 		if err != nil {
 			return nil, explain.For(err, "", "topic %s", name)
 		}
@@ -121,8 +118,8 @@ func (f *Follow) Begin(ctx context.Context, plan *FollowPlan) error {
 	})
 }
 
-// Compare waits until each partition of the topics follows or has stopped. It keeps waiting while there is progress.
-// It returns the forks of the diverged partitions: the first offsets that differ.
+// Compare waits until each partition of the topics follows or has stopped. It keeps waiting while there is progress. It returns
+// the forks of the diverged partitions.
 func (f *Follow) Compare(ctx context.Context, topics []string) (m *Mirror, forks []Fork, err error) {
 	err = pollWhileProgress(ctx, f.Patience, func() (err error) {
 		m, err = Refresh(ctx, f.Client, f.Mirror)

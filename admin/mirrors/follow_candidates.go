@@ -11,9 +11,6 @@ import (
 )
 
 // This file selects the existing topics that the command Follow turns into copies of a mirror's source cluster.
-//
-// A "switch" moves the clients from one cluster to the other. It promotes the topics in the new cluster, so that they take writes, and
-// may fence those in the old one, so that they refuse producers. A "drill" is a trial of a switch.
 
 // candidates returns the selected topics that do not follow yet, each with the controller's verdict on whether it can.
 // Candidate.Error is for a cause that can go away by itself. Candidate.Refusal needs the operator.

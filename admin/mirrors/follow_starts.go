@@ -6,11 +6,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// When an existing topic of this cluster ("here") begins to follow a mirror's source cluster, it loses its records below the source's
-// log start offset. They are "trimmed". This file finds such records beforehand. A fenced topic is one whose clients have moved to
-// the source.
+// When an existing topic begins to follow, it loses its records below the source's log start offset. They are "trimmed". This file
+// finds such records beforehand.
 
-// startFindings is the result of compareStarts for the partitions of one topic.
 type startFindings struct {
 	refusals, warnings Obstacles
 	trims              []OffsetRange // the offsets that will be deleted here
@@ -40,7 +38,7 @@ func (f *Follow) compareStarts(m *Mirror, topic string, c mirrorstatus.Candidate
 		}
 		isEmpty := start == end
 		startsLater := start > sourceStart
-		hasOlderRecords := start < min(end, sourceStart) // some records here lie below the source's log start offset
+		hasOlderRecords := start < min(end, sourceStart)
 		switch {
 		case startsLater && isEmpty && !c.Fenced:
 			// Nothing shows that the log's offsets belong to the same records as the source's. A fenced topic needs no such proof,

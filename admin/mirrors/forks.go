@@ -11,8 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// A mirrored partition has "diverged" if this cluster has records that the source cluster lacks. It then cannot follow the source. Its
-// "fork" is the offset from which the two logs differ. This file collects the forks from the brokers, and changes nothing.
+// This file collects the forks from the brokers, and changes nothing.
 
 // Fork describes the records of a partition that only this cluster has.
 type Fork struct {

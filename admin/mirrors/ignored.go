@@ -10,9 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// AddIgnoredTopics adds to m.Problems the topics that a controller of an earlier release leaves out without reporting them. A
-// mirror copies those topics of another cluster, the source, that match its pattern. But such a controller begins no copy of a topic
-// whose name begins with "__". With a current controller, AddIgnoredTopics sends no request.
+// AddIgnoredTopics adds to m.Problems the topics that a controller of an earlier release leaves out without reporting them. Such a
+// controller begins no copy of a topic whose name begins with "__". With a current controller, AddIgnoredTopics sends no request.
 func (m *Mirror) AddIgnoredTopics(ctx context.Context, client *kgo.Client) {
 	if !m.skipsUnderscoreTopics || m.EarlierRules || m.Settings[mirrorconfig.Topics] == "" {
 		return

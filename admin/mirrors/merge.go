@@ -12,8 +12,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// This file puts the description of a mirror together from the brokers' reports. The brokers compare this cluster with the source
-// cluster in regular "rounds". Each broker compares the groups that it coordinates, and the controller also compares the topics.
+// This file puts the description of a mirror together from the brokers' reports. In a round, each broker compares the groups that
+// it coordinates, and the controller also compares the topics.
 
 // merge builds the description of each mirror from the stored settings and the brokers' reports. The result is sorted by name.
 func merge(stored *mirrorstatus.Stored, reports []admin.Reported[mirrorstatus.Broker]) (all []*Mirror) {
@@ -43,7 +43,6 @@ func merge(stored *mirrorstatus.Stored, reports []admin.Reported[mirrorstatus.Br
 	return all
 }
 
-// settingsByKey returns the settings of the mirror with this name.
 func settingsByKey(name string, stored *mirrorstatus.Stored) map[string]string {
 	byKey := map[string]string{}
 	// A mirror's settings are named gracchus.mirror.<name>.<key>. The setting OldProducerIDs belongs to the whole cluster, but its

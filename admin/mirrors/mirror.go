@@ -1,9 +1,12 @@
-// Package mirrors has the client side of the mirror commands. A mirror makes topics of this cluster ("here") follow those of
-// another cluster, the source. A "switch" moves the clients here, and "promotes" each topic, so that it takes writes.
+// Package mirrors has the client side of the mirror commands. Package mirror defines the words of mirrors.
 //
-// The package describes mirrors (Mirror), carries out a switch (Switch), and makes existing topics follow (Follow). A Drill is a trial
-// of a switch: the topics stop following and take writes for a while. Only a Fence, which stops the source's producers, connects to
-// the source. Everything else reaches the source through this cluster's brokers.
+// The package describes mirrors (Mirror), carries out a switch (Switch), and makes existing topics follow (Follow). A Drill rehearses
+// a switch. Only a Fence, which stops the source's producers, connects to the source. Everything else reaches the source through this
+// cluster's brokers. ¶ The package adds these words: • A topic or a group follows while the mirror copies it. • A fence makes a topic
+// refuse producers, because the other cluster takes over. • A partition has diverged if it has records that the source lacks. • A
+// round is one of the periodic comparisons of this cluster with the source. • An obstacle is something that a step still waits for. It
+// is lasting if it needs an operator. ¶ A topic's State (package mirrorconfig) tells its leaders what to do. A partition's State
+// (package mirrorstatus) is what its leader reports, and may lag behind.
 package mirrors
 
 import (
@@ -90,8 +93,8 @@ func (m *Mirror) Diagnosis() diagnose.Mirror {
 		m.GroupProblems(),
 		m.ACLProblems(),
 		m.ACLsLeftPaused(),
-		m.DeletedBeforeCopy(), // the source has deleted records before they were copied
-		m.NotSearching(),      // the mirror no longer looks for new topics
+		m.DeletedBeforeCopy(),
+		m.NotSearching(),
 	)
 	progress := m.Progress()
 	if progress.isStuck() {
@@ -103,16 +106,16 @@ func (m *Mirror) Diagnosis() diagnose.Mirror {
 		Name:    m.Name,
 		Lag:     progress.String(),
 		Stopped: needOperator.Lines(),
-		Lacking: m.UncopiedRecords().Lines(), // promoted topics for which the source has more records
+		Lacking: m.UncopiedRecords().Lines(),
 		Waiting: slices.Concat(
 			mayPass.Lines(),
 			// The next three kinds of obstacles can be marked as lasting, so that a switch does not wait for them. But they can
 			// go away without the operator, so the diagnosis lists them here.
-			m.truncationObstacles().Lines(), // a running command may finish removing the records that the source lacks
-			m.DrillObstacles().Lines(),      // a command that is still running may end the drill
-			m.logStartObstacles().Lines(),   // the source's retention may delete the old records that only it has
+			m.truncationObstacles().Lines(),
+			m.DrillObstacles().Lines(),
+			m.logStartObstacles().Lines(),
 
-			m.StreamsNotes(), // Kafka Streams applications that could not continue here
+			m.StreamsNotes(),
 		),
 	}
 	// An unreachable source is a problem only while the mirror still needs it. After a switch, the source may be gone for good.

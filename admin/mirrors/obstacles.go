@@ -48,12 +48,10 @@ func (all Obstacles) Lines() (lines []string) {
 	return lines
 }
 
-// add adds an obstacle that may go away by itself.
 func (all *Obstacles) add(subject, format string, args ...any) {
 	*all = append(*all, Obstacle{Subject: subject, Reason: fmt.Sprintf(format, args...)})
 }
 
-// addLasting adds an obstacle that needs an operator.
 func (all *Obstacles) addLasting(subject, format string, args ...any) {
 	*all = append(*all, Obstacle{Subject: subject, Reason: fmt.Sprintf(format, args...), Lasting: true})
 }

@@ -35,7 +35,6 @@ func After(d time.Duration) func() time.Time {
 	return func() time.Time { return deadline }
 }
 
-// isFinal reports whether an error is permanent, so that waiting does not help.
 func isFinal(err error) bool {
 	finalErrors := []error{
 		ErrNotFound, ErrUnsupported, kerr.ClusterAuthorizationFailed, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed,

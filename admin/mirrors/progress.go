@@ -12,9 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// A mirror copies topics from another cluster, the source. A topic or partition "follows" while it is being copied. The leader of
-// each partition in this cluster does the copying, and reports how far it is behind. This file sums up these reports.
-
 // Progress says how far the topics that follow are behind the source. A number is −1 if it is unknown, or if no topic follows.
 type Progress struct {
 	LagRecords  int64

@@ -21,9 +21,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// A mirror copies topics from another cluster, the source. This file collects the brokers' reports about mirrors. A report is
-// JSON in a pseudo-setting that DescribeConfigs returns (package configreport). Each broker compares this cluster with the source
-// periodically, and a "round" is the result of one such comparison.
+// This file collects the brokers' reports about mirrors.
 
 var (
 	// ErrNotFound means that the cluster has no mirror with the given name.

@@ -5,8 +5,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// OwnRetention reports whether the mirror's topics delete records by their own retention settings. Otherwise they delete
-// the records below the log start offset of the source, the cluster that the mirror copies.
+// OwnRetention reports whether the mirror's topics delete records by their own retention settings. Otherwise they delete the
+// records below the log start offset of the source.
 func (m *Mirror) OwnRetention() bool {
 	return mirrorconfig.SetsRetention(m.Settings, mirrorconfig.ConfigPrefix) && !m.EarlierRules
 }
@@ -20,8 +20,7 @@ func (m *Mirror) RulesRemark() string {
 		"Without the setting " + mirrorconfig.Note(m.Name, mirrorconfig.RulesNote) + ", such a retention would delete copies at once"
 }
 
-// Expired returns the partitions in which the mirror's own retention has deleted records that the source still has. Obstacles is
-// a list of reasons, each with the partitions that it concerns. Commands show it as a warning.
+// Expired returns the partitions in which the mirror's own retention has deleted records that the source still has.
 func (m *Mirror) Expired() (all Obstacles) {
 	if !m.OwnRetention() {
 		return nil

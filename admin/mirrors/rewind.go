@@ -24,7 +24,6 @@ import (
 // parallelGroups is how many groups are read at a time.
 const parallelGroups = 32
 
-// noBrokerMessage tells explain.For that a broker has sent no text with its error.
 const noBrokerMessage = ""
 
 // logEnds has the end offsets of the logs after their truncation, by topic and partition.
@@ -52,7 +51,7 @@ func (c *Command) rewindGroups(ctx context.Context, ends logEnds, mode rewindMod
 	}
 	return Poll(ctx, After(c.Patience), func() error {
 		err := c.tryRewindGroups(ctx, ends, mode)
-		c.waitsFor(err) // tells the user why the command waits
+		c.waitsFor(err)
 		return err
 	})
 }
@@ -133,9 +132,9 @@ func (c *Command) coordinatorEpochs(ctx context.Context) (map[int32]int32, error
 	return epochs, nil
 }
 
-// rewindGroup lowers the offsets of one group. A queue (share group) also remembers single finished records above its start
-// offset, and some of them may lie beyond the new end. It forgets them when its start offset is set. So rewindGroup sets the
-// start offset of a queue even if the value stays the same.
+// rewindGroup lowers the offsets of one group. A queue also remembers single finished records above its start offset, and some
+// of them may lie beyond the new end. It forgets them when its start offset is set. So rewindGroup sets the start offset of a
+// queue even if the value stays the same.
 func (c *Command) rewindGroup(ctx context.Context, g admin.Group, ends logEnds, mode rewindMode) (changed bool, _ error) {
 	client := kadm.NewClient(c.Client)
 	committed, err := admin.GroupOffsets(ctx, client, g)

@@ -9,16 +9,12 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// A mirror copies topics and the offsets of groups from another cluster, the source, to this one ("here"). A topic that is being
-// copied "follows", and takes no writes here. A switch (promotion) ends the copy and lets clients write here. A drill is a trial of it.
-//
 // This file has the checks for Kafka Streams applications (streams groups). An application's state is in its internal topics,
 // and is correct only together with the group's offsets, so both must be switched together. A switch can miss a topic in two ways:
 //
 //   - Uncopied (LeftOut): the mirror does not copy it. The messages say "the mirror leaves out".
 //   - Unselected: the mirror copies it, but the running command does not select it. The messages say "--topics leaves out".
 
-// listedTopics is how many topics a line names.
 const listedTopics = 10
 
 // StreamsNotes explains which applications could not continue here with their state after a switch or drill of the selected topics.
@@ -60,8 +56,7 @@ func (m *Mirror) applications() []mirrorstatus.Group {
 	return lists.Filter(m.Groups, func(g mirrorstatus.Group) bool { return slices.ContainsFunc(g.StreamsTopics, isSelectedCopy) })
 }
 
-// threatsToState returns why an application's state here would be missing or outdated. An obstacle is "lasting" if waiting
-// will not remove it.
+// threatsToState returns why an application's state here would be missing or outdated.
 func (m *Mirror) threatsToState(g mirrorstatus.Group) (all Obstacles) {
 	if names := streamsTopics(g, isUncopiedInternalTopic); len(names) > 0 {
 		all.addLasting("group "+g.Name, "the mirror leaves out its internal topics %s, "+
@@ -90,10 +85,8 @@ func streamsTopics(g mirrorstatus.Group, wanted func(mirrorstatus.StreamsTopic) 
 	return names
 }
 
-// isUncopiedInternalTopic reports whether t has state of the application, and is not copied.
 func isUncopiedInternalTopic(t mirrorstatus.StreamsTopic) bool { return t.LeftOut && t.IsInternal() }
 
-// isUncopiedInputTopic reports whether t is an input of the application, and is not copied.
 func isUncopiedInputTopic(t mirrorstatus.StreamsTopic) bool { return t.LeftOut && !t.IsInternal() }
 
 // isUnselectedInternalTopic reports whether t is a copied internal topic that the command does not select, and that takes no writes here.

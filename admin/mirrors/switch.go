@@ -8,25 +8,21 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
-// A mirror copies topics from another cluster, the source. A topic "follows" while it is being copied. A switch moves the clients
-// from the source to this cluster, and "promotes" the topics: they stop following, and take writes here. Its main steps are
-// AwaitComplete, Stop and Verify. A topic's state goes from Following to Stopping, in which the leaders end the copy, and then
-// to Promoted.
-//
-// A *Mirror describes the present state, and its methods return Obstacles: reasons why the switch cannot go on yet.
+// The main steps of a switch are AwaitComplete, Stop and Verify. A topic's state goes from Following to Stopping, in which the
+// leaders end the copy, and then to Promoted.
 
 // Switch promotes topics of a mirror. All of its state is in the cluster, so it can be repeated if it is interrupted after any step.
 type Switch struct {
 	Command
 	Topics    *mirrorconfig.Pattern // nil selects all topics; the mirror then stops copying new ones
 	Fence     *Fence                // makes the source refuse producers; nil if the operator stops them
-	KeepDrill bool                  // topics that take writes as a test (a drill) are promoted with the records of that test
+	KeepDrill bool                  // topics in a drill are promoted with the records of the drill
 
 	// MovedAway has the topics that the switch leaves out, because an earlier switch has moved their clients away from this cluster.
 	MovedAway []string
 }
 
-// Find is like the package's function Find, which describes a mirror. But it retries, and keeps only the topics of the switch.
+// Find is like the package's function Find. But it retries, and keeps only the topics of the switch.
 func (s *Switch) Find(ctx context.Context) (*Mirror, error) {
 	m, err := s.findWithRetries(ctx)
 	if err != nil {
@@ -93,7 +89,7 @@ func (s *Switch) EndSearch(ctx context.Context) error {
 		return nil
 	}
 	return Poll(ctx, After(s.Patience), func() error {
-		return removeMirrorSetting(ctx, s.Client, s.Mirror, mirrorconfig.Topics) // the pattern of the topics to copy
+		return removeMirrorSetting(ctx, s.Client, s.Mirror, mirrorconfig.Topics)
 	})
 }
 
@@ -109,7 +105,7 @@ func (s *Switch) Verify(ctx context.Context, before *Mirror) error {
 				return err
 			}
 		}
-		m, err = Refresh(ctx, s.Client, s.Mirror) // makes the brokers compare both clusters again
+		m, err = Refresh(ctx, s.Client, s.Mirror)
 		if err != nil {
 			return err
 		}
@@ -120,10 +116,10 @@ func (s *Switch) Verify(ctx context.Context, before *Mirror) error {
 		return err
 	}
 	// Then collect what this cluster lacks.
-	found := m.UncopiedRecords() // the promoted topics for which the source has more records
+	found := m.UncopiedRecords()
 	for _, name := range m.Names(mirrorconfig.Following) {
 		found.add(name, "the topic is new at the source, and still follows; repeat the command")
 	}
-	found = append(found, m.copyObstacles()...) // the topics and partitions that should be copied, but are not
+	found = append(found, m.copyObstacles()...)
 	return found.Err()
 }

@@ -7,9 +7,7 @@ import (
 	"time"
 )
 
-// This file is the first step of a switch, which moves the clients from a mirror's source cluster to this one. It polls until there
-// are no Obstacles. An obstacle is "lasting" if it needs an operator. A Fence makes the source's topics refuse
-// producers, so that no record is left behind.
+// This file is the first step of a switch. It polls until there are no Obstacles.
 
 // lastingObstacleGrace is how long a switch keeps trying despite obstacles that are marked as lasting. The mark can be wrong for a
 // moment while a broker of the source starts.
@@ -31,7 +29,6 @@ func (s *Switch) AwaitComplete(ctx context.Context, quietTime, timeout time.Dura
 	return w.latest, err
 }
 
-// completionWait is the state of one call of AwaitComplete.
 type completionWait struct {
 	*Switch
 	quiet       quietTracker // since when each partition has got no record at the source

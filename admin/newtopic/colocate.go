@@ -51,7 +51,7 @@ func (s Size) assignLike(metadata *kmsg.MetadataResponse) ([][]int32, error) {
 	partitions := slices.SortedFunc(slices.Values(model.Partitions), func(a, b kmsg.MetadataResponseTopicPartition) int {
 		return cmp.Compare(a.Partition, b.Partition)
 	})
-	s = s.like(partitions) // replaces each −1 by the model's number
+	s = s.like(partitions)
 	count, replicas := int(s.Partitions), int(s.Replicas)
 	assignment := make([][]int32, count)
 	for i := range assignment {
@@ -86,7 +86,6 @@ func (s Size) Like(ctx context.Context, client *kgo.Client, model string) (Size,
 	return s, nil
 }
 
-// like is Like for a model whose partitions are known.
 func (s Size) like(partitions []kmsg.MetadataResponseTopicPartition) Size {
 	if s.Partitions < 0 {
 		s.Partitions = int32(len(partitions))

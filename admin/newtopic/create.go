@@ -18,13 +18,11 @@ import (
 type Report func(line string)
 
 // Create creates a topic. Someone else may have created the topic since the caller last looked. So if the name is taken, created is
-// false and there is no error. The exception is a relay topic, whose records the brokers copy to other topics: if t is a relay topic,
-// a taken name is an error.
+// false and there is no error. The exception is a relay topic, for which a taken name is an error.
 func Create(ctx context.Context, client *kgo.Client, t Topic, report Report) (created bool, err error) {
-	entry := t.entry()     // the topic as an entry of a CreateTopics request
+	entry := t.entry()
 	if t.LeadersOf != "" { // the partitions must get the same leaders as those of that other topic
 		Await(ctx, client, []string{t.LeadersOf}) // the other topic may just have been created
-		// Colocated returns an entry that lists the replicas of each partition. It has no configuration yet.
 		placed, err := Colocated(ctx, client, t.Name, t.LeadersOf, t.Size)
 		if err != nil {
 			return false, err

@@ -19,11 +19,11 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file plans additional topics that a command has to create, such as the targets of a relay topic, or a dead letter topic.
-// A relay topic is one whose records the brokers copy to other topics. The "safety" of a topic is how durable it is: its replication
-// factor and its durability settings. A copytopic.Topic holds both.
+// This file plans additional topics that a command has to create, such as the targets of a relay topic, or a dead letter topic. The
+// "safety" of a topic is how durable it is: its replication factor and its durability settings. A copytopic.Topic holds both.
 
-// SpecialTopicError says that a topic cannot get copies, because it is an internal topic or itself a relay topic.
+// SpecialTopicError says that a topic cannot get dead letters or forwarded records, because it is an internal topic or itself a
+// relay topic.
 type SpecialTopicError struct {
 	Name     string
 	Internal bool

@@ -1,5 +1,5 @@
-// Package newtopic plans and creates the topics that relay topics and queues need. A relay topic passes its records on to other
-// topics. A queue is a share group, and may copy the records that fail to a dead letter topic. The package is a Kafka client.
+// Package newtopic plans and creates the topics that relay topics and queues need. It is a Kafka client. Packages relay and
+// share define their words.
 package newtopic
 
 import (
@@ -42,8 +42,9 @@ type Topic struct {
 	LeadersOf string // another topic, whose partition leaders also become the leaders of this one; "" lets the brokers choose
 }
 
-// AsSafeAs returns an ordinary topic that is as durable as source, for copies of source's records. It gets as many replicas as
-// source, unless size sets a number. It also inherits some of the settings that source overrides; see [copytopic.Inherit].
+// AsSafeAs returns an ordinary topic that is as durable as source, for the dead letters or forwarded records of source. It gets
+// as many replicas as source, unless size sets a number. It also inherits some of the settings that source overrides; see
+// [copytopic.Inherit].
 func AsSafeAs(name string, source copytopic.Topic, size Size) Topic {
 	if size.Replicas < 1 && source.Replicas > 0 {
 		size.Replicas = int16(source.Replicas)

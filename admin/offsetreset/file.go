@@ -66,10 +66,8 @@ func ReadFile(name string, in io.Reader) (*File, error) {
 // Kafka and Gracchus print beside their offsets.
 var remark = lazyregexp.New(`^(#|sep=.$|(\[[^\]]*\] )?(WARN|INFO|DEBUG)[ :]|SLF4J|warning: |Error: Assignments can only be reset )`)
 
-// at returns the place of a line, for a message.
 func (f *File) at(line int) string { return fmt.Sprintf("%s, line %d", f.Name, line) }
 
-// fields are the texts of one entry.
 type fields struct {
 	group, topic, partition string
 	offset                  *string
@@ -168,7 +166,6 @@ func (f *File) For(group string) (own *File, others []string, err error) {
 	return own, others, nil
 }
 
-// maxNames limits the names in a message.
 const maxNames = 5
 
 type partition struct {

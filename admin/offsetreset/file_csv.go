@@ -14,10 +14,8 @@ import (
 // Kafka's tool writes rows of topic,partition,offset for one group, and of group,topic,partition,offset for several. A spreadsheet
 // may change the separator, and add a header, quotes and empty cells. The first row decides the layout of all rows.
 
-// separators are the characters that can stand between the cells.
 const separators = ",;\t"
 
-// layout says how to read the rows of a file.
 type layout struct {
 	separator                       rune
 	group, topic, partition, offset int // the indexes of the columns; group is -1 without such a column
@@ -102,7 +100,6 @@ func (r csvReader) split(line string, separator rune) ([]string, error) {
 	return cells, nil
 }
 
-// findLayout derives the layout from the first row.
 func (r csvReader) findLayout(line string) (columns *layout, isHeader bool, err error) {
 	for _, separator := range separators {
 		cells, _ := r.split(line, separator) // the quotes of a row fit only its own separator

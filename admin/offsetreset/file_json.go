@@ -108,7 +108,6 @@ func (r *jsonReader) readEntry() error {
 	return r.file.add(r.line, written)
 }
 
-// explain words an error of the decoder.
 func (r *jsonReader) explain(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("%s: the JSON is cut off; the file is incomplete", r.file.at(r.line))

@@ -97,13 +97,12 @@ func Plan(
 	return plan, failures, nil
 }
 
-// offsetAtTime returns one partition's result from a search for offsets by time.
 func offsetAtTime(results kadm.ListedOffsets, topic string, partition int32) (int64, error) {
 	result, hasResponse := results.Lookup(topic, partition)
 	if !hasResponse {
 		result.Err = kerr.LeaderNotAvailable
 	}
-	return result.Offset, explain.TimeSearch(result.Err, topic) // adds a hint if tiered storage may be the cause; nil stays nil
+	return result.Offset, explain.TimeSearch(result.Err, topic)
 }
 
 // of returns the target offset in one partition, which may be outside of the log. atTime is the first offset at or after t.At.

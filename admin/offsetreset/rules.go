@@ -13,8 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
-// CheckIdle returns an error if a group has members, because its offsets cannot be reset then. A queue is a share group, and its
-// members are called workers.
+// CheckIdle returns an error if a group has members, because its offsets cannot be reset then.
 func CheckIdle(g admin.Group) error {
 	switch {
 	case len(g.Members) == 0:

@@ -24,11 +24,11 @@ func Current(ctx context.Context, client *kadm.Client, g admin.Group) (offsets k
 }
 
 // Set gives a group the offsets in plan. It creates a group that does not exist. A consumer group gets an ordinary commit. A
-// share group (a queue) needs AlterShareGroupOffsets, which Set repeats while the coordinator is not ready for it.
+// share group needs AlterShareGroupOffsets, which Set repeats while the coordinator is not ready for it.
 func Set(ctx context.Context, client *kadm.Client, g admin.Group, plan []Offset) error {
 	set := func() error {
 		failed, err := admin.SetGroupOffsets(ctx, client, g, Offsets(plan))
-		errs := []error{explain.For(err, "", "group %s", g.Name)} // explain.For words an error for the user, and keeps nil
+		errs := []error{explain.For(err, "", "group %s", g.Name)}
 		for _, f := range failed {
 			errs = append(errs, explain.For(f.Err, "", "partition %d of topic %s", f.Partition, f.Topic))
 		}

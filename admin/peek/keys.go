@@ -13,13 +13,11 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/records"
 )
 
-// A queue is a share group, and its workers are the members. A job is a record that the queue has not finished. The brokers
-// report only the offsets and states of jobs, so this file fetches their keys from the topic.
+// The brokers report only the offsets and states of jobs, so this file fetches their keys from the topic.
 
 // fetchBytes limits one fetch. It is small because jobs may be far apart, and the records between them are of no use.
 const fetchBytes = 256 << 10
 
-// keyReader reads the keys of jobs.
 type keyReader struct {
 	client    *kgo.Client
 	wanted    []byte // only jobs with this key are returned; nil means any key

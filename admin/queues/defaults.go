@@ -14,7 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// jobLock is how long a worker of a new queue may hold a record. A queue is a share group, and its workers are the members.
+// jobLock is how long a worker of a new queue may hold a record.
 const jobLock = 5 * time.Minute
 
 // The defaults of a new queue. They suit jobs, while the brokers' defaults are Kafka's, which suit streams of events.
@@ -42,8 +42,6 @@ func Defaults(deadLetterTopic string) map[string]string {
 
 // Defaults returns the default settings of a new queue as far as the brokers accept them, and a warning for each that they refuse
 // or limit. It includes only the settings for which the user has chosen no value.
-//
-// The Prober p lets the brokers validate values for one queue. p.Present has the settings that this queue has now.
 func (p Prober) Defaults(
 	ctx context.Context, deadLetterTopic string, hasNoUserValue func(setting string) bool,
 ) (set []admin.Property, warnings []string, _ error) {
@@ -99,7 +97,6 @@ func intSetting(name string, n int) admin.Property {
 	return admin.Property{Name: name, Value: strconv.Itoa(n)}
 }
 
-// intOrZero parses the value of a setting. It returns 0 if that is no number.
 func intOrZero(value string) int {
 	n, _ := strconv.Atoi(strings.TrimSpace(value))
 	return n

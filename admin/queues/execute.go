@@ -11,9 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
 )
 
-// A Plan creates or changes a queue (a share group), whose members are called workers. p.wish is what the user has asked for.
-// The "letter topic" is the queue's dead letter topic. A topic takes dead letters only if one of its settings allows that.
-
 // Execute carries out the plan. After a failure, the user can repeat the command, whose new plan has only the remaining steps.
 // A new queue needs its steps in this order:
 //
@@ -41,14 +38,13 @@ func (p *Plan) Execute(ctx context.Context, client *kgo.Client, report newtopic.
 	return settings.AlterAndAwait(ctx, p.Change.Set, p.Change.Remove)
 }
 
-// makeLetterTopic creates the dead letter topic, or lets it take letters.
 func (p *Plan) makeLetterTopic(ctx context.Context, client *kgo.Client, report newtopic.Report) error {
 	name := p.wish.LetterTopic
 	enable := p.EnablesLetterTopic // the topic exists, and does not take letters yet
 	if p.NewLetterTopic != nil {
 		// The letter topic gets as many replicas as the queue's topics. When the plan was made, that number may have been unknown
 		// for topics that did not exist yet. All of them exist now, so design the letter topic again.
-		topic, err := p.designLetterTopic(ctx, client, nil) // nil: no topic is missing
+		topic, err := p.designLetterTopic(ctx, client, nil)
 		if err != nil {
 			return err
 		}
@@ -70,7 +66,7 @@ func (p *Plan) makeLetterTopic(ctx context.Context, client *kgo.Client, report n
 	if !enable {
 		return nil
 	}
-	if err := admin.TopicResource(name).Alter(ctx, client, enableLetters, nil); err != nil { // nil: removes no setting
+	if err := admin.TopicResource(name).Alter(ctx, client, enableLetters, nil); err != nil {
 		return err
 	}
 	report(fmt.Sprintf("topic %s takes dead letters now", name))

@@ -9,11 +9,11 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// Limit is the delivery limit of a queue (a share group), with the length of the queue's list of waits between retries. To use all
-// waits, a record needs one delivery more than there are waits. For example, the waits 1s,10s need three deliveries. Therefore,
-// when the waits of a queue change, its limit is raised to that number, unless the user has chosen a limit.
+// Limit is the delivery limit of a queue, with the length of the queue's list of waits between retries. To use all waits, a record
+// needs one delivery more than there are waits. For example, the waits 1s,10s need three deliveries. Therefore, when the waits of
+// a queue change, its limit is raised to that number, unless the user has chosen a limit.
 type Limit struct {
-	Waits      int   // the number of waits
+	Waits      int
 	Deliveries int   // the delivery limit; 0 if it is not known
 	RaisedFrom int   // the previous limit if it is raised, or else 0
 	Refusal    error // says why the brokers do not accept the limit that the waits need
@@ -37,8 +37,8 @@ func (l Limit) Setting() admin.Property { return intSetting(groupconfig.Delivery
 // that limit by letting the brokers validate values for the Prober's queue.
 func (p Prober) Raise(ctx context.Context, l Limit) (Limit, error) {
 	// p.Accepted is a cache that the Probers of several queues can share. Bypass the cache, because the answer can differ from queue
-	// to queue: if a queue copies failed records to a dead letter topic, a change of its limit can need the right to read that
-	// queue's topics.
+	// to queue: if a queue's dead letters contain their records, a change of its limit can need the right to read that queue's
+	// topics.
 	uncached := p
 	uncached.Accepted = nil
 	allowed, refusal, err := uncached.highestAccepted(ctx, groupconfig.DeliveryLimit, l.Needed())

@@ -8,10 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/newtopic"
 )
 
-// This file describes a change of the settings of a queue, which is a share group. A Wish is what the user has asked for. A Plan adds
-// what follows from it, and the warnings. The "letter topic" is the queue's dead letter topic, which gets the records that were
-// rejected or have reached the delivery limit.
-
 // Plan has the steps that fulfil a [Wish]. The brokers have validated them.
 type Plan struct {
 	// Change has the wish's settings, and those that follow from them.
@@ -23,7 +19,7 @@ type Plan struct {
 	NewLetterTopic *newtopic.Planned
 	// EnablesLetterTopic means that the letter topic exists, but needs a change of its settings before it accepts dead letters.
 	EnablesLetterTopic bool
-	admin.Review       // has the fields Warnings and Dangerous
+	admin.Review
 	// UselessDeletions has a warning, by the name of the setting, for each setting that the wish deletes although it is not set.
 	UselessDeletions map[string]string
 

@@ -14,8 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
-// A queue is a share group, and its members are "workers". A Wish is what the user has asked for, and a planner turns it into a
-// Plan. A queue is created by storing its start offsets: the start of each partition or, with Wish.OnlyNew, its end.
+// A queue is created by storing its start offsets: the start of each partition or, with Wish.OnlyNew, its end.
 
 // PlanCreation plans a queue with its topics, as the user asks for it in w. It changes nothing in the cluster. If the
 // queue exists, the plan keeps its offsets, and adds the settings and the topics in w.

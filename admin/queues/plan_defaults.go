@@ -21,7 +21,7 @@ func (p *planner) planDefaults(ctx context.Context) error {
 	// stores the setting fromOldest. So if a queue has its own value for that setting, its settings were not lost.
 	hasOwnOffsetReset := p.present[fromOldest.Name].Dynamic()
 	lostSettings := p.Exists && !hasOwnOffsetReset && p.isLost(ctx)
-	if p.Exists && !lostSettings { // an ordinary existing queue, which gets no defaults
+	if p.Exists && !lostSettings {
 		if p.hasNoUserValue(onlyCommitted.Name) { // the isolation level, whose default is read_uncommitted
 			p.warn(fmt.Sprintf("queue %s also gets the records of aborted transactions; to leave them out, set %s=%s",
 				p.wish.Name, onlyCommitted.Name, onlyCommitted.Value))

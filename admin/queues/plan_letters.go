@@ -15,22 +15,20 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
-// This file plans the dead letter topic of a queue (a share group), which receives the records ("jobs") that have failed for good.
-// A topic accepts dead letters only if its setting groupconfig.TopicEnable is true.
+// This file plans the dead letter topic of a queue. A topic accepts dead letters only if its setting groupconfig.TopicEnable is
+// true.
 //
-// A planner embeds the Plan that it fills, and p.wish is the user's request. The user can name a dead letter topic in two ways:
+// p.wish is the user's request. The user can name a dead letter topic in two ways:
 //
 //   - In p.wish.LetterTopic. The plan then creates or enables the topic.
 //   - As the plain group setting groupconfig.DeadLetterTopic. The plan then only warns if the topic is not ready.
 //
 // p.Value and p.queue describe the queue after the change. So p.queue().LetterTopic is the topic, whichever way it was named.
 
-// setsLetterTopic reports whether the change gives the queue a dead letter topic.
 func (p *planner) setsLetterTopic() bool {
 	return admin.HasProperty(p.Change.Set, groupconfig.DeadLetterTopic) && p.Value(groupconfig.DeadLetterTopic) != ""
 }
 
-// planDeadLetters plans the dead letter topic that the change names.
 func (p *planner) planDeadLetters(ctx context.Context) error {
 	if p.wish.LetterTopic != "" {
 		return p.prepareLetterTopic(ctx)
@@ -62,12 +60,12 @@ func (p *planner) prepareLetterTopic(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(missing) == 0 { // the topic exists
+	if len(missing) == 0 {
 		takes, err := takesLetters(ctx, p.client, name)
 		if err != nil {
 			return err
 		}
-		if takes { // there is nothing to change
+		if takes {
 			return nil
 		}
 		p.EnablesLetterTopic = true
@@ -107,7 +105,6 @@ func (p *Plan) designLetterTopic(ctx context.Context, client *kgo.Client, planne
 
 var enableLetters = []admin.Property{{Name: groupconfig.TopicEnable, Value: "true"}}
 
-// takesLetters reports whether a topic accepts dead letters.
 func takesLetters(ctx context.Context, client *kgo.Client, topic string) (bool, error) {
 	settings, err := admin.TopicResource(topic).Describe(ctx, client)
 	return settings.Text(groupconfig.TopicEnable) == "true", err

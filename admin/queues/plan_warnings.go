@@ -10,23 +10,19 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// This file has the warnings about a change of a queue, which is a share group. p.wish is what the user has asked for, and p.Change
-// also has the settings that follow from it. The letter topic is the queue's dead letter topic.
-
-// addFinalWarnings adds the warnings about the complete change.
 func (p *planner) addFinalWarnings(ctx context.Context) {
 	q := p.queue()
 	setsPriority := admin.HasProperty(p.Change.Set, groupconfig.TopicPriority)
 	wishHasTopics := len(p.wish.Topics) > 0
 	if setsPriority && len(q.Topics) > 0 {
-		p.warn(q.UnreadTopicWarnings()...) // the priority may name topics that the queue does not read
+		p.warn(q.UnreadTopicWarnings()...)
 	}
 	if (setsPriority || wishHasTopics) && len(q.Priority) > 0 && len(q.Topics) > 0 {
-		p.warn(q.LeaderWarnings(p.leaders(ctx))...) // a priority cannot work if the topics have different leaders
+		p.warn(q.LeaderWarnings(p.leaders(ctx))...)
 	}
 	if (p.setsLetterTopic() || wishHasTopics) && q.LetterTopic != "" {
-		p.warn(q.SafetyWarnings(p.safetyByTopic(ctx))...)           // the letter topic may be less safe than the queue's topics
-		p.warn(LoopWarnings([]Queue{q}, Visible(ctx, p.client))...) // dead letters may come back to this queue
+		p.warn(q.SafetyWarnings(p.safetyByTopic(ctx))...)
+		p.warn(LoopWarnings([]Queue{q}, Visible(ctx, p.client))...)
 	}
 	if p.Exists { // a new group has nothing to lose
 		p.reviewLosses()
@@ -53,7 +49,7 @@ func (p *planner) leaders(ctx context.Context) map[string][]int32 {
 		leaders[text.OrEmpty(t.Topic)] = Leaders(t.Partitions)
 	}
 	for _, t := range p.NewTopics {
-		leaders[t.Name] = LeadersLike(leaders[t.LeadersOf], t.Partitions) // a new topic may copy the leaders of the topic LeadersOf
+		leaders[t.Name] = LeadersLike(leaders[t.LeadersOf], t.Partitions) // a new topic may get the leaders of the topic LeadersOf
 	}
 	return leaders
 }

@@ -53,7 +53,7 @@ func PlanChange(ctx context.Context, client *kgo.Client, w Wish) (*Plan, error) 
 func lookUp(ctx context.Context, client *kgo.Client, name string) admin.Group {
 	ctx, cancel := admin.WarningContext(ctx)
 	defer cancel()
-	g, _ := admin.GroupState(ctx, client, name) // g has the error
+	g, _ := admin.GroupState(ctx, client, name)
 	return g
 }
 
@@ -79,7 +79,7 @@ func newPlanner(ctx context.Context, client *kgo.Client, w Wish) (*planner, erro
 }
 
 // planTimedLock goes back from session locks to locks that expire, if the wish asks for that. A session lock lasts as long as the
-// worker (consumer) that holds the record.
+// worker that holds the record.
 func (p *planner) planTimedLock() {
 	if p.wish.TimedLock && !p.touches(groupconfig.Lock) && p.Value(groupconfig.Lock) == sessionLock {
 		p.add(admin.Property{Name: groupconfig.Lock, Value: timedLock})
@@ -126,7 +126,6 @@ func (p *planner) prober() Prober {
 	return Prober{Group: p.groupSettings, Present: p.present, Set: p.Change.Set, Remove: p.Change.Remove}
 }
 
-// queue returns the queue as it will be.
 func (p *planner) queue() Queue {
 	return Queue{
 		Name:        p.wish.Name,

@@ -11,8 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
-// A queue (a share group) can have a priority: a list of the topics whose records it delivers first, the most urgent at the front.
-
 // LeaderModel returns the "model": the topic whose partition leaders the queue's new topics must get. The topics need the same
 // leaders because a broker applies the priority only among the partitions that it leads. Without a priority the result is "".
 //

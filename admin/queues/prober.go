@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 )
 
-// Prober finds out which values the brokers accept for the settings of a queue (a share group). Reading the brokers' bounds
-// would need a permission on the cluster. So Prober tries values out, in requests that only validate and store nothing.
+// Prober finds out which values the brokers accept for the settings of a queue. Reading the brokers' bounds would need a
+// permission on the cluster. So Prober tries values out, in requests that only validate and store nothing.
 type Prober struct {
 	Group   *admin.GroupSettings
 	Present admin.ConfigValues // the queue's settings as they are now

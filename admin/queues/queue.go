@@ -14,9 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// A queue is a share group, and its members are "workers". It writes the records that it gives up, its "dead letters", to a
-// topic. This file has the checks and warnings for a planned change of a queue. Several of them build a diagnose.Queue with only
-// the fields that they need, to reuse a check of "gracchus doctor".
+// This file has the checks and warnings for a planned change of a queue. Several of them build a diagnose.Queue with only the
+// fields that they need, to reuse a check of "gracchus doctor".
 
 // Queue is a queue as it will be after a change. Its methods send no request.
 type Queue struct {
@@ -26,7 +25,6 @@ type Queue struct {
 	LetterTopic string   // "" without dead letters
 }
 
-// maxNames limits the names in a warning.
 const maxNames = 5
 
 // CheckLetterTopic returns an error if the queue would read its own dead letters.

@@ -18,8 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 )
 
-// A queue is a share group, and its workers are the members. The queue's start in a partition is the offset from which it
-// delivers records.
+// The queue's start in a partition is the offset from which it delivers records.
 
 // ErrNotQueue means that a group is no share group. Its text ends a sentence: "group g is a consumer group, and not a queue".
 var ErrNotQueue = errors.New("not a queue")
@@ -56,7 +55,6 @@ func Find(ctx context.Context, client *kgo.Client, name string) (g admin.Group, 
 // ErrUnsupported means that the brokers have no share groups.
 var ErrUnsupported = errors.New("queues need share groups: a current release of Gracchus, or Kafka 4.2, on every broker")
 
-// named returns a share group that need not exist.
 func named(name string) admin.Group { return admin.Group{Name: name, Type: admin.ShareGroup} }
 
 // Topics returns the topics that a queue has read. It returns none if the queue does not exist yet, if the user may not see them,

@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file turns what a user has written, in a command's flag or in a form of the console, into settings of a queue (share
-// group). A worker is a member of the queue. A span is a length of time, such as 30s or 7d.
+// This file turns what a user has written, in a command's flag or in a form of the console, into settings of a queue. A span is
+// a length of time, such as 30s or 7d.
 
 // The words that a user can write in place of a span or a list.
 const (
@@ -51,7 +51,6 @@ func Priority(topics []string) admin.Property {
 	return admin.Property{Name: groupconfig.TopicPriority, Value: strings.Join(unlessNone(topics), ",")}
 }
 
-// unlessNone returns values, or nil if they are just the word "none".
 func unlessNone(values []string) []string {
 	if len(values) == 1 && values[0] == none {
 		return nil

@@ -10,14 +10,13 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// Wish is what a user asks for: a change of a group's settings, or a new queue. A queue is a share group whose members, the
-// workers, process records as jobs. This package turns a Wish into a Plan, which has the steps to carry out.
+// Wish is what a user asks for: a change of a group's settings, or a new queue.
 type Wish struct {
-	Name   string           // of the group
-	Set    []admin.Property // the settings to set
-	Remove []string         // the settings to reset to their defaults
-	// LetterTopic is a dead letter topic, for the records that the queue gives up. The plan creates this topic, or enables dead
-	// letters on it if it exists. The field does not make the queue use the topic. For that, the caller adds [LetterSettings] to Set.
+	Name   string // of the group
+	Set    []admin.Property
+	Remove []string // the settings to reset to their defaults
+	// LetterTopic is a dead letter topic. The plan creates this topic, or enables dead letters on it if it exists. The field does not
+	// make the queue use the topic. For that, the caller adds [LetterSettings] to Set.
 	LetterTopic string
 	// TimedLock asks for record locks that expire after a time. It matters only if the queue now has session locks, which last as
 	// long as their workers live. It is ignored if Set or Remove names the kind of lock.
@@ -25,8 +24,8 @@ type Wish struct {
 	Size      newtopic.Size // the partitions and replicas of the topics that the plan creates
 
 	// Only [PlanCreation] uses these fields.
-	Topics  []string // the topics that the queue reads
-	OnlyNew bool     // the queue skips the records that its topics already have
+	Topics  []string
+	OnlyNew bool // the queue skips the records that its topics already have
 }
 
 // ErrOffsetReset refuses a wish for a new queue that has the offset reset setting in Set. The wish must use OnlyNew instead.

@@ -48,7 +48,6 @@ func (w Writer) Write(r Record) {
 	w.Out.WriteByte('}')
 }
 
-// headers writes the field "headers", unless there are none.
 func (w Writer) headers(headers []kgo.RecordHeader) {
 	if len(headers) == 0 {
 		return

@@ -75,7 +75,6 @@ func (c *Chunk) Walk(from, to int64, visit func(*Record) bool) (next int64, err 
 	return w.next, nil
 }
 
-// walk is the state of one call of [Chunk.Walk].
 type walk struct {
 	chunk    *Chunk
 	visit    func(*Record) bool
@@ -91,7 +90,7 @@ type walk struct {
 func (w *walk) batch(b record.Batch) error {
 	r := Record{Info: w.enterBatch(b), topic: w.chunk.Topic, leaderEpoch: record.NoLeaderEpoch}
 	end := min(record.EntryEnd(b), w.to)
-	if end <= w.next { // the batch is before the wanted offsets
+	if end <= w.next {
 		return nil
 	}
 	if w.canSkip(b, r.Transaction) {

@@ -6,7 +6,7 @@
 //
 // There are three readers:
 //   - [Reader] reads ranges of many partitions at the same time, and follows their leaders.
-//   - [Worker] reads as a member of a share group.
+//   - [Worker] reads as a member of a share group. Package share defines the words of queues.
 //   - [Topic] reads at any offset, and also shows what a consumer does not see, such as the records of aborted transactions.
 //
 // Only Topic may run inside a broker. The memory for decompressed batches is shared by the whole process. Reader and Worker hold

@@ -50,7 +50,6 @@ func IsLocal(err error) bool {
 	return errors.As(err, new(*deliveryError)) || errors.As(err, new(*dataError))
 }
 
-// isTemporary reports whether another attempt may succeed.
 func isTemporary(err error) bool {
 	if IsLocal(err) {
 		return false

@@ -10,20 +10,18 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// This file iterates over the records of a batch for Chunk.Walk, which passes each record to a visitor function.
-//
 // Normally a batch is decompressed into a limited pool of memory, and occupies that memory during the whole iteration. Inside a broker,
 // produce requests need the same pool. A visitor that blocks, for example on a schema registry, would therefore delay the producers.
-// The caller of Walk sets Chunk.VisitorWaits for such a visitor, and the iteration then works on a private copy outside the pool.
+// The caller of Chunk.Walk sets Chunk.VisitorWaits for such a visitor, and the iteration then works on a private copy outside the pool.
 // Each copy is a whole decompressed batch, so only a few callers at a time are allowed to set VisitorWaits.
 
 // batchRecords yields the records of a batch. An error ends the iteration. c.limit is the largest decompressed size.
 func (c *Chunk) batchRecords(b record.Batch) iter.Seq2[record.Record, error] {
 	if !c.VisitorWaits || b.Codec() == record.None {
-		return b.Records(c.limit(b)) // uses the pool if the batch is compressed
+		return b.Records(c.limit(b))
 	}
 	return func(yield func(record.Record, error) bool) {
-		payload, err := record.Decompress(b.Payload(), b.Codec(), c.limit(b)) // returns a private copy, outside the pool
+		payload, err := record.Decompress(b.Payload(), b.Codec(), c.limit(b))
 		left := b.Count()
 		for ; err == nil && left > 0; left-- {
 			var r record.Record
@@ -57,7 +55,7 @@ func (c *Chunk) messageRecords(m record.Message) iter.Seq2[record.MessageRecord,
 		var copies []record.MessageRecord
 		var failed error
 		for r, err := range all {
-			failed = err // an error is always the last element
+			failed = err
 			if err == nil {
 				copies = append(copies, record.MessageRecord{
 					Offset:    r.Offset,

@@ -21,8 +21,8 @@ type boundedChunk struct {
 	next, end int64
 }
 
-// fetchFromLeader fetches the spans (ranges of offsets) of one leader until they are done, or the deadline has passed. It sends the
-// raw batches to chunks, and advances the spans.
+// fetchFromLeader fetches the spans of one leader until they are done, or the deadline has passed. It sends the raw batches to
+// chunks, and advances the spans.
 func (r *Reader) fetchFromLeader(ctx context.Context, leader int32, spans []*Span, deadline time.Time, chunks chan<- boundedChunk) error {
 	if err := r.resolveEnds(ctx, spans); err != nil {
 		return err
@@ -165,7 +165,7 @@ func (r *Reader) forwardResponse(
 			fetchOffset := s.Next
 			if err := r.forwardBatches(ctx, s, p, chunks); err != nil {
 				if firstErr == nil {
-					firstErr = blameStore(ctx, r.Client, leader, s, err) // a *RemoteError if the remote store is the cause, or else err
+					firstErr = blameStore(ctx, r.Client, leader, s, err)
 				}
 				continue
 			}

@@ -15,10 +15,9 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 )
 
-// A fetch below the high watermark can be empty for two reasons. Compaction may have removed the rest of the log, or the
-// broker may still be downloading the records of a tiered topic from the remote store. This file tells the two cases apart by
-// the leader's local log start offset: the records below it are only in the remote store. A Span is a range of offsets to
-// read in one partition, and Span.Next is the first of them.
+// A fetch below the high watermark can be empty for two reasons. Compaction may have removed the rest of the log, or the broker
+// may still be downloading the records of a tiered topic from the remote store. This file tells the two cases apart by the
+// leader's local log start offset: the records below it are only in the remote store.
 
 // RemoteError means that a leader does not deliver records from its remote store. A later attempt may succeed.
 type RemoteError struct {

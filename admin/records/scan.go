@@ -72,7 +72,6 @@ func (t *Topic) Scan(ctx context.Context, s *Scan, deliver func([]Copy) error) e
 // copyFrom copies the wanted records of a chunk, up to s.DeliveryBytes. next is the offset at which the scan goes on.
 func (s *Scan) copyFrom(ctx context.Context, c *Chunk) (copies []Copy, next int64, err error) {
 	size := 0
-	// Walk visits the records until the function returns false. It passes an unreadable batch as one record with Unreadable set.
 	next, err = c.Walk(s.Next, s.End, func(r *Record) bool {
 		unwanted := r.Unreadable == nil && s.Keep != nil && !s.Keep(r) // the caller always learns of an unreadable batch
 		if unwanted {

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// acquiredRecords has the records of one partition that a worker, a member of a share group, has acquired. The
-// worker marks its progress here, and newAcknowledgement turns the marks into a request.
+// acquiredRecords has the records of one partition that a worker has acquired. The worker marks its progress here, and
+// newAcknowledgement turns the marks into a request.
 type acquiredRecords struct {
 	sharePartition
 	recordBatches []byte // as in the response
@@ -23,7 +23,7 @@ type acquiredRecords struct {
 // has reports whether the offset is in one of the acquired ranges.
 func (acq *acquiredRecords) has(offset int64) bool {
 	_, found := slices.BinarySearchFunc(acq.ranges, offset, func(r kmsg.ShareFetchResponseTopicPartitionAcquiredRecord, offset int64) int {
-		nearest := min(max(offset, r.FirstOffset), r.LastOffset) // equals offset if the range has it
+		nearest := min(max(offset, r.FirstOffset), r.LastOffset)
 		return cmp.Compare(nearest, offset)
 	})
 	return found

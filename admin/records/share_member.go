@@ -29,7 +29,7 @@ type shareMember struct {
 	topics    []string
 
 	// Only the goroutine that sends the heartbeats uses these.
-	epoch       int32       // the member epoch; 0 makes the next heartbeat a join
+	epoch       int32
 	coordinator *kgo.Broker // nil after an error
 
 	mu         sync.Mutex
@@ -92,7 +92,6 @@ func (m *shareMember) noteHeartbeat(err error, begun time.Time) (isEager bool) {
 	return false
 }
 
-// heartbeat sends one heartbeat, and returns the time until the next one.
 func (m *shareMember) heartbeat(ctx context.Context) (interval time.Duration, err error) {
 	req := kmsg.NewPtrShareGroupHeartbeatRequest()
 	req.GroupID = m.group

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// This file is the client's side of ShareFetch and ShareAcknowledge (KIP-932). A worker is a member of a share group.
+// This file is the client's side of ShareFetch and ShareAcknowledge (KIP-932).
 
 // shareSession is a worker's share session with one broker. The session ends with its connection, and kgo closes the
 // connection if the context of a request ends.

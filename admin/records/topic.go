@@ -15,8 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// Topic reads a topic at any offset. Fetch returns a Chunk of raw batches, and Chunk.Walk decodes them and passes each record to a
-// callback. A Topic is not safe for concurrent use.
+// Topic reads a topic at any offset. A Topic is not safe for concurrent use.
 type Topic struct {
 	Name string
 	// CopyBeforeDecoding must be set if that callback may block. Walk then decodes a private copy of each decompressed batch, so
@@ -97,7 +96,7 @@ func (t *Topic) Start(ctx context.Context, partition int32) (int64, error) {
 func (t *Topic) Fetch(ctx context.Context, partition int32, offset int64, maxBytes int32) (Chunk, error) {
 	const pause, tries = 100 * time.Millisecond, 5
 	const readCommitted, readUncommitted = true, false
-	s := &Span{Topic: t.Name, Partition: partition, Next: offset} // where to fetch
+	s := &Span{Topic: t.Name, Partition: partition, Next: offset}
 	for try := 1; ; try++ {
 		// Only a read_committed response says which transactions were aborted, so try that first.
 		c, err := t.fetchWaiting(ctx, s, maxBytes, readCommitted)
@@ -111,7 +110,7 @@ func (t *Topic) Fetch(ctx context.Context, partition int32, offset int64, maxByt
 		var kafkaErr *kerr.Error
 		isRetriable := errors.As(err, &kafkaErr) && kafkaErr.Retriable
 		if !isRetriable || try == tries {
-			return c, blameStore(ctx, t.client, t.leader(partition), s, err) // err, or a *RemoteError if tiered storage is the cause
+			return c, blameStore(ctx, t.client, t.leader(partition), s, err)
 		}
 		// The leader is probably changing, so wait and look it up again.
 		if ctxErr := async.Sleep(ctx, pause); ctxErr != nil {
@@ -138,7 +137,7 @@ func (t *Topic) fetchWaiting(ctx context.Context, s *Span, maxBytes int32, commi
 	if leader < 0 {
 		return Chunk{}, fmt.Errorf("partition %d: %w", s.Partition, kerr.LeaderNotAvailable)
 	}
-	req := newFetch(committed, maxBytes, maxBytes, s) // the same limit for the response and for its only partition
+	req := newFetch(committed, maxBytes, maxBytes, s)
 	req.Topics[0].TopicID = t.id
 	for begun := time.Now(); time.Since(begun) < downloadPatience; {
 		got, err := t.fetchOnce(ctx, leader, s.Partition, req)

@@ -84,7 +84,6 @@ func (w *Worker) Run(ctx context.Context) error {
 	return err
 }
 
-// work repeats rounds until the worker has to end.
 func (w *Worker) work(ctx context.Context) error {
 	succeededAt := time.Now()
 	for {
@@ -100,8 +99,8 @@ func (w *Worker) work(ctx context.Context) error {
 		case roundErr != nil:
 			// The error is temporary. Look up the leaders again, after a pause.
 			w.leadersFoundAt = time.Time{}
-			w.Reader.warnOfStorageError(roundErr) // tells the user if a broker's storage is the cause
-			_ = async.Sleep(ctx, retryAfter)      // the next round sees the end of ctx
+			w.Reader.warnOfStorageError(roundErr)
+			_ = async.Sleep(ctx, retryAfter) // the next round sees the end of ctx
 		case len(assigned) == 0:
 			// A new member sends a heartbeat every eagerInterval. Look more often than that for its first assignment.
 			_ = async.Sleep(ctx, eagerInterval/4)

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A Worker is a member of a share group. This file passes the records that it has fetched to Worker.Handle, and acknowledges them.
-// The requests use w.lingerCtx, which outlives ctx by a few seconds. So an interrupted worker can still acknowledge or give back records.
+// This file passes the fetched records to Worker.Handle, and acknowledges them. The requests use w.lingerCtx, which outlives ctx by a few
+// seconds. So an interrupted worker can still acknowledge or give back records.
 
 // handleAll handles the records of one share fetch. It accepts those that it has handled, and gives the others back to the broker.
 // Handle may block, so it runs in another goroutine, while this one renews the locks of the records.

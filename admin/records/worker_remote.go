@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
-// checkRemote is called when a Worker, a member of a share group (a "queue"), has got no records for a while. It returns a
-// *RemoteError if the queue only seems empty, because its next records are in a remote store.
+// checkRemote is called when a Worker has got no records for a while. It returns a *RemoteError if the queue only seems empty,
+// because its next records are in a remote store.
 func (w *Worker) checkRemote(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, w.Timeout)
 	defer cancel()
@@ -53,7 +53,7 @@ func (w *Worker) checkRemoteAt(ctx context.Context, leader int32, assigned []sha
 		if !isOfThisLeader {
 			continue
 		}
-		next := max(p.StartOffset, logStarts[p.Topic][p.Partition]) // the first record that the group is not done with
+		next := max(p.StartOffset, logStarts[p.Topic][p.Partition])
 		if isRemote := next < localStart; isRemote && shouldDeliver(p) {
 			return &RemoteError{Span{Topic: p.Topic, Partition: p.Partition, Next: next}, leader}
 		}

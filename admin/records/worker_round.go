@@ -12,8 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// A Worker is a member of a share group. It works in rounds: it fetches from the leaders of its partitions, one after the other.
-
 // round fetches once from each leader. A leader with a temporary error does not keep the worker from the others.
 // The result is an error that ends the worker, or else the first error that concerns only some partitions.
 func (w *Worker) round(ctx context.Context, assigned []sharePartition, reassignedAt time.Time) error {
@@ -100,7 +98,7 @@ func (w *Worker) fetchAndHandle(ctx context.Context, leader int32, wait time.Dur
 		s = &shareSession{broker: w.Reader.Client.Broker(int(leader)), group: w.Group, member: w.member.id}
 		w.sessions[leader] = s
 	}
-	most := w.fetchSize // the number of records to ask for
+	most := w.fetchSize
 	if w.Max > 0 {
 		most = min(most, w.Max-w.handledTotal)
 	}

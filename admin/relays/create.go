@@ -18,9 +18,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// A relay topic passes its records on to other topics, which its settings name: the "named topics" or "targets". This file
-// creates a relay topic together with those targets that are missing.
-
 // Presence says what exists in the cluster under the name of the relay topic to create.
 type Presence int
 
@@ -54,7 +51,7 @@ func PlanCreation(ctx context.Context, client *kgo.Client, t *Topic) (*Creation,
 			return nil, err
 		}
 	}
-	named := NamedTopics(t.Settings) // t.Settings is the parsed form of t.Config
+	named := NamedTopics(t.Settings)
 	topics, err := missingTargets(ctx, client, named, model, t.Size)
 	if err != nil {
 		return nil, err
@@ -107,7 +104,7 @@ func errExists(format string, args ...any) error {
 // targets. It fails if that topic differs from the requested one, t.
 func (t *Topic) modelFromExisting(ctx context.Context, client *kgo.Client, presence Presence) (model copytopic.Topic, err error) {
 	const differs = "relay topic %s exists already, but "
-	size, err := newtopic.DefaultSize.Like(ctx, client, t.Name) // reads the partitions and replicas of the existing topic
+	size, err := newtopic.DefaultSize.Like(ctx, client, t.Name)
 	if err != nil {
 		return model, err
 	}

@@ -19,15 +19,13 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
-// A relay topic passes its records on to other topics, its "targets". A "route" names one target, and has a condition that selects
-// the records for it. Each route is a setting of the relay topic: its name is RoutePrefix plus the target, and its value is the
-// condition.
+// Each route is a setting of the relay topic: its name is RoutePrefix plus the target, and its value is the condition.
 
 // RouteChange has the steps that add or remove routes. PlanRoutes and PlanRemoval make it, and Execute carries it out.
 type RouteChange struct {
 	Warnings []string
 
-	change    admin.ConfigChange // of the relay topic's settings
+	change    admin.ConfigChange
 	newTopics []newtopic.Planned // the targets that must be created
 	done      []string           // the lines that Execute reports after a success, one for each route; empty if there is nothing to do
 }
@@ -85,7 +83,7 @@ func (c *RouteChange) planTargets(
 	ctx context.Context, client *kgo.Client, targets []string, size newtopic.Size, present admin.ConfigValues,
 ) error {
 	relay := c.change.Resource
-	relaySize, err := newtopic.DefaultSize.Like(ctx, client, relay.Name) // the relay topic's partitions and replicas
+	relaySize, err := newtopic.DefaultSize.Like(ctx, client, relay.Name)
 	if err != nil {
 		return err
 	}
@@ -95,17 +93,17 @@ func (c *RouteChange) planTargets(
 	if err != nil {
 		return err
 	}
-	if len(topics) == 0 { // all targets exist
+	if len(topics) == 0 {
 		return nil
 	}
 	// Before any topic is created, check that the user is allowed to change the routes. A validation of the change shows that,
 	// because the brokers check the permissions first.
-	err = relay.Validate(ctx, client, c.change.Set, nil) // nil: no settings are removed
+	err = relay.Validate(ctx, client, c.change.Set, nil)
 	switch {
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		return err
 	case errors.As(err, new(*explain.Error)): // any other refusal by a broker is expected, because the targets do not exist yet
-	case err != nil: // the request has failed
+	case err != nil:
 		return err
 	}
 	c.newTopics, err = newtopic.Validate(ctx, client, topics...)
@@ -132,7 +130,7 @@ func PlanRemoval(ctx context.Context, client *kgo.Client, name string, targets [
 	if len(errs) > 0 {
 		return c, errors.Join(errs...)
 	}
-	if len(c.done) == 0 { // none of the routes exists, so there is nothing to do
+	if len(c.done) == 0 {
 		return c, nil
 	}
 	present, err := c.change.Resource.Describe(ctx, client)

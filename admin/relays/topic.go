@@ -1,9 +1,8 @@
 // Package relays has the rules of relay topics, and the steps that create one and change its routes. The commands, gracchus apply
 // and the console share this code. It reaches the cluster as a Kafka client.
 //
-// A relay topic copies its records to other topics. A route names such a target, and the condition that a record must meet. Records
-// that cannot be passed on go to the "failed topic". A "half message" is passed on only after its producer has committed it. If
-// no decision comes, the relay asks for one by writing to the "check topic".
+// Package relay defines the words of relay topics. The named topics of a relay topic are those to which it forwards records: the
+// targets of its routes, and its alternate, failed and check topics.
 package relays
 
 import (

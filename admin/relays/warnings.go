@@ -17,12 +17,11 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
-// This file warns of settings of a relay topic that are valid, but probably unwanted. The broker copies each record of a relay
-// topic to the target topic of every route whose condition it matches. A record that matches no route goes to the alternate
-// topic or, without one, to the failed topic. A condition joins terms with & and |. A term is a pattern of words between dots,
-// such as orders.*.eu, and NAME:PATTERN applies the pattern to a header.
+// This file warns of settings of a relay topic that are valid, but probably unwanted. A record that matches no route goes to
+// the alternate topic or, without one, to the failed topic. A condition joins terms with & and |. A term is a pattern of words
+// between dots, such as orders.*.eu, and NAME:PATTERN applies the pattern to a header.
 
-// RouteWarnings warns if a relay topic with these settings passes no record on, or if a condition looks like a mistake.
+// RouteWarnings warns if a relay topic with these settings forwards no record, or if a condition looks like a mistake.
 func RouteWarnings(name string, settings *relayconfig.Settings) (warnings []string) {
 	if len(settings.Routes) == 0 && settings.AlternateTopic == "" {
 		return []string{fmt.Sprintf("relay topic %s has no route, so all its records go to %s", name, settings.FailedTopic)}
@@ -87,7 +86,7 @@ func ChangeWarnings(ctx context.Context, client *kgo.Client, change admin.Config
 	if settings == nil { // it is no relay topic
 		return nil
 	}
-	return changeWarnings(ctx, client, change, settings, nil) // nil: the change creates no topics
+	return changeWarnings(ctx, client, change, settings, nil)
 }
 
 // changeWarnings returns the safety warnings for the targets that a change sets, and the warnings for all routes. The
@@ -113,7 +112,7 @@ func TargetsIn(changed []admin.Property, settings *relayconfig.Settings) []strin
 
 // settingsAfter returns the relay settings of a topic after a change. They are nil if it is no relay topic.
 func settingsAfter(change admin.ConfigChange, present admin.ConfigValues) (*relayconfig.Settings, error) {
-	after := present.Own(change.Resource) // the topic's overrides, without defaults
+	after := present.Own(change.Resource)
 	for _, p := range change.Set {
 		after[p.Name] = p.Value
 	}

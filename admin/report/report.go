@@ -35,11 +35,11 @@ func IsConsole(clientID string) bool {
 // Kind is a kind of report.
 type Kind string
 
-// The kinds of reports, each with the type of its value and the rights that it needs. A queue is a share group. The numbers of a
-// group or a queue are sums over its topics, so those reports also need DESCRIBE on all these topics.
+// The kinds of reports, each with the type of its value and the rights that it needs. The numbers of a group or a queue are sums
+// over its topics, so those reports also need DESCRIBE on all these topics.
 const (
 	Problems Kind = "problems" // [Findings], as far as the user may describe them
-	Waits    Kind = "waits"    // a list of replicastatus.Wait (partitions that wait for replicas), as far as the user may describe them
+	Waits    Kind = "waits"    // a list of replicastatus.Wait, as far as the user may describe them
 	Activity Kind = "activity" // [History] of the broker and its topics, as far as the user may describe them
 	Topic    Kind = "topic"    // [History] of a topic; needs DESCRIBE on it
 	Group    Kind = "group"    // [History] of a consumer group; needs DESCRIBE on it
@@ -90,8 +90,8 @@ type Findings struct {
 	Scrubbed []replicastatus.Directory `json:"scrubbed,omitempty"`
 	// Store describes the broker's remote store. It is nil if tiered storage is off.
 	Store *diagnose.RemoteStore `json:"store,omitempty"`
-	// Failover has the broker's broken links to other brokers, and the brokers that the cluster has evicted as unreachable.
-	// Earlier releases neither send nor read this field.
+	// Failover has the broker's broken links to other brokers, and the brokers that the cluster has evicted. Earlier releases
+	// neither send nor read this field.
 	Failover diagnose.Failover `json:"failover,omitzero"`
 	// Logins has the other brokers at which this broker cannot authenticate. Earlier releases neither send nor read this field.
 	Logins diagnose.FailedLogins `json:"failedLogins,omitempty"`

@@ -15,8 +15,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/tlsconf"
 )
 
-// This file sends the HTTP requests to a Confluent schema registry.
-
 // The limits of one schema with its references.
 const (
 	maxSchema     = 1 << 20
@@ -153,7 +151,7 @@ func (c *client) parseResponse(resp *http.Response, body []byte) (*response, err
 	return r, nil
 }
 
-// outagef returns an outage of the current URL. brief shortens its text.
+// outagef returns an outage of the current URL.
 func (c *client) outagef(format string, args ...any) error {
 	return outage{fmt.Errorf("the schema registry at %s %s", c.settings.URLs[c.current], brief(fmt.Sprintf(format, args...)))}
 }

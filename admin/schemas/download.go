@@ -19,7 +19,6 @@ type sources struct {
 	size  int          // the memory estimate: the texts, plus what a format's parser keeps for them
 }
 
-// schemaText is the text of a schema.
 type schemaText struct {
 	name string // the name under which another schema imports it; "" for the schema of the record itself
 	text string

@@ -49,7 +49,6 @@ func fromJava(text string) (string, error) {
 	return out.String(), nil
 }
 
-// shortEscapeSize is the length of a backslash and one character.
 const shortEscapeSize = 2
 
 // javaEscape translates the escape at the start of text. class is what to write between [ and ] to match the same characters in

@@ -13,7 +13,6 @@ import (
 // This file has helpers to read and write JSON. Schemas are parsed into the type jsonObject. A record that was decoded with its
 // schema is a tree of the type orderedObject, which the function marshal writes as JSON.
 
-// jsonObject is an object of parsed JSON.
 type jsonObject = map[string]any
 
 // parseJSON keeps the numbers as text, so that none is rounded or too large.
@@ -108,7 +107,7 @@ func (w *jsonWriter) write(value any, depth int) error {
 // finite replaces NaN and the infinities, which JSON cannot express, by the strings that Protobuf's JSON uses for them.
 // It returns any other value unchanged.
 func finite(value any) any {
-	f, _ := value.(float64) // 0 for other types
+	f, _ := value.(float64)
 	if short, ok := value.(float32); ok {
 		f = float64(short)
 	}
@@ -159,7 +158,7 @@ func measureJSON(text []byte) (depth, values int) {
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '\\':
-			i++ // skip the escaped character, which may be a quote
+			i++
 		case c == '"':
 			quoted = !quoted
 		case quoted: // brackets and commas in a string do not count
