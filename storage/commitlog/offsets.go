@@ -18,6 +18,8 @@ import (
 // These lines are independent of each other: a follower can have synced records that are not committed, and
 // records can be committed or deleted before they are synced. Each offset is read atomically, but two reads
 // can see different moments.
+//
+// The uploaded offset is the last one that is in tiered storage.
 type logOffsets struct {
 	// start is the first offset that can be read. Only in a tiered log can it be below the first local
 	// segment. Only truncation lowers it. It changes with the log's mu held.

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// A damaged time index can make a segment look old. If a leader deleted it, its followers would delete their intact copies too. So
-// retention deletes a segment for its age only after it has read the batches that prove it. That takes time, and so holds no lock.
+// A damaged time index can make a segment look old. If a leader deleted it, its followers would delete their intact replicas of it
+// too. So retention deletes a segment for its age only after it has read the batches that prove it. That takes time, and so holds
+// no lock.
 
 // ageCheck reports whether a segment exceeds the time limit.
 type ageCheck func(*segment) (bool, error)
@@ -52,7 +53,7 @@ func (r *Retention) isUnrepairable(s *segment) bool {
 	return slices.ContainsFunc(r.knownDamage(), func(d damage) bool { return d.Segment == s.base && d.unrepairable })
 }
 
-// isTooOldDespiteDamage keeps an unrepairable segment from staying for ever. No intact copy of its damaged batches exists, so the
+// isTooOldDespiteDamage keeps an unrepairable segment from staying for ever. No replica has its damaged batches intact, so the
 // file's last write stands in for their timestamps.
 func (r *Retention) isTooOldDespiteDamage(s *segment, limits retentionLimits, now time.Time) (bool, error) {
 	modified, err := s.modified()

@@ -9,7 +9,7 @@ import (
 // retentionLimits limit the segments on the disk.
 type retentionLimits struct {
 	ms, bytes int64 // negative: no limit
-	tiered    bool  // the log copies its segments to remote storage, so its local.retention.* settings apply
+	tiered    bool  // the log uploads its segments, so its local.retention.* settings apply
 }
 
 // isExceededAt reports whether a time in ms is older than the time limit.
@@ -18,7 +18,7 @@ func (l retentionLimits) isExceededAt(ms int64, now time.Time) bool {
 }
 
 // ignoresTimestamp reports whether the file's time counts instead of a timestamp. That is so for records without one. And in a tiered
-// log, a timestamp in the future must not keep a copied segment on the disk.
+// log, a timestamp in the future must not keep an uploaded segment on the disk.
 func (l retentionLimits) ignoresTimestamp(ms int64, now time.Time) bool {
 	return ms < 0 || l.tiered && ms > now.UnixMilli()
 }
@@ -27,7 +27,7 @@ func (r *Retention) limits() retentionLimits {
 	cfg := r.cfg.Load()
 	tiered := r.tier.tierState.enabledWith(cfg)
 	switch {
-	case !cfg.Delete: // cleanup.policy does not include delete
+	case !cfg.Delete:
 		return retentionLimits{ms: -1, bytes: -1, tiered: tiered}
 	case tiered:
 		return retentionLimits{ms: cfg.LocalRetentionMS, bytes: cfg.LocalRetentionBytes, tiered: true}
@@ -71,7 +71,6 @@ func (r *Retention) expired(limits retentionLimits, isTooOld ageCheck) (int, err
 	return len(list), nil
 }
 
-// diskIsFull reports whether the disk is too full for the appends of producers.
 func (r *Retention) diskIsFull() bool { return r.appender.space.Check(Ordinary, 0) != nil }
 
 // looksTooOld reports whether the newest record of a segment is older than the time limit, if its time index is right.

@@ -56,7 +56,6 @@ func (a *appender) shouldRoll(n int, span batchRange) (bool, error) {
 	if age > maxAge-s.jitterMS { // the random jitter keeps logs from all rolling at the same time
 		return true, nil
 	}
-	// Finally, check whether the offset index or the time index is full.
 	if full, err := s.indexes().offsets.full(); err != nil || full {
 		return full, err
 	}
@@ -102,10 +101,10 @@ func (a *appender) roll(base int64) (err error) {
 		err = a.segments.undoCreate(s, err)
 		return a.status.failUnlessFull("creating a segment", err)
 	}
-	a.dir.changed = true // the next Sync must make the new segment's name durable
+	a.dir.changed = true
 	old.rolledMS.Store(s.created.UnixMilli())
 	a.flusher.rolled()
-	a.reader.tail.reset(s, base, 0) // the tail remembers the newest batches of the active segment, which has none yet
+	a.reader.tail.reset(s, base, 0)
 	// Readers use the published list without a lock. Limiting its capacity makes append copy it.
 	list := a.segments.list()
 	a.segments.publish(append(list[:len(list):len(list)], s))

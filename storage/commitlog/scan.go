@@ -62,7 +62,7 @@ func (f *cachedFile) findBatch(from, end int64, match func(h header, raw []byte)
 	if from >= end {
 		return header{}, false, nil
 	}
-	err = f.with(func(file vfs.File) error { // keeps the file open during the call
+	err = f.with(func(file vfs.File) error {
 		sc := scan(file, from, end)
 		defer sc.close()
 		for {

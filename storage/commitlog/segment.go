@@ -13,8 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// segment is a part of a log: one file of batches and its indexes of offsets, times and aborted transactions (txns). When the log
-// rolls, the segment is "sealed": its indexes are completed, and nothing more is appended.
+// segment is a part of a log: one file of batches and its indexes of offsets, times and aborted transactions (txns).
 //
 // Concurrency: only the log's appender, which holds Log.mu, writes to the files. Readers use the files, the indexes, and the
 // fields that are atomic or have a lock of their own. The field size grows only after the bytes below it are written. All other
@@ -176,7 +175,7 @@ func (s *segment) seal() error {
 			return err
 		}
 	}
-	if err := s.freeAhead(); err != nil { // frees the disk blocks that were allocated beyond the end
+	if err := s.freeAhead(); err != nil {
 		return err
 	}
 	s.sealed = true

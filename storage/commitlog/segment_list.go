@@ -12,20 +12,16 @@ import (
 )
 
 // segmentList has the segments of a log, and creates new ones.
-//
-// The comments here name two mutexes of the Log. mu is held by appends and by all other changes of the list. syncMu is held by
-// everything that removes data: truncation, retention and compaction. Readers of records take neither.
 type segmentList struct {
 	cfg *atomic.Pointer[config.Topic]
 	dir *logDir
 
-	// current is not empty once the log is open. Base offsets ascend, and all segments but the last
-	// one are sealed (closed for appends). The list is replaced with mu held, and never changed in place.
+	// current is not empty once the log is open. Base offsets ascend, and all segments but the last one are sealed. The list is
+	// replaced with mu held, and never changed in place.
 	current atomic.Pointer[[]*segment]
 	last    atomic.Pointer[segment] // the last segment of current; it saves each append two cache misses
 }
 
-// size returns the size of all segments in bytes, without indexes.
 func (sl *segmentList) size() (bytes int64) {
 	for _, s := range sl.list() {
 		bytes += s.size.Load()
@@ -33,7 +29,6 @@ func (sl *segmentList) size() (bytes int64) {
 	return bytes
 }
 
-// list returns the segments in ascending order.
 func (sl *segmentList) list() []*segment { return *sl.current.Load() }
 
 // active returns the segment that is written to. It may change at any time, unless the caller holds mu or is
@@ -121,7 +116,7 @@ func (s *segment) eachBatch(from, upTo int64, visit func(s *segment, h header, r
 // err, or the error of a removal.
 func (sl *segmentList) undoCreate(s *segment, err error) error {
 	s.discard()
-	sl.dir.changed = true // makes the next sync include the directory
+	sl.dir.changed = true
 	for _, f := range s.files() {
 		if rerr := sl.dir.remove(f.name()); rerr != nil {
 			return rerr

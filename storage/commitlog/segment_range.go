@@ -4,7 +4,7 @@ package commitlog
 
 // largeBatch is the batch size from which it is worth avoiding an incomplete batch at the end
 // of a response. The client would drop that part, and fetch the batch again. Kafka always sends the part.
-const largeBatch = 32 << 10 // bytes
+const largeBatch = 32 << 10
 
 // openRange returns a range of at most limit bytes that begins with firstBatch. available is the size of all batches from there on
 // that the reader may see. The range is empty if the first batch does not fit.

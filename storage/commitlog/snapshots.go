@@ -18,7 +18,7 @@ const maxSnapshotBytes = math.MaxInt32
 // from all batches before that offset. The methods set dir.changed so that the log's next sync includes the directory. Only
 // dropBefore syncs the directory itself.
 type snapshots struct {
-	*core // the parts of the log, such as dir, segments and mu
+	*core
 
 	mayExist atomic.Bool // false: the directory has no snapshot, and need not be listed
 	// takeSnapshot writes a file only at an offset above coveredUpTo. coveredUpTo is the offset of the newest snapshot, or an offset
@@ -101,7 +101,6 @@ func (sn *snapshots) list() ([]int64, error) {
 	}
 	var offsets []int64
 	for _, e := range entries {
-		// n.state is a further suffix, such as .deleted, on a file that is not in use.
 		if n, ok := parseFileName(e.Name()); ok && n.suffix == snapshotSuffix && n.state == "" {
 			offsets = append(offsets, n.base)
 		}

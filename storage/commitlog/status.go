@@ -22,7 +22,7 @@ type status struct {
 	partition  protocol.TopicPartition
 	baseLogger *slog.Logger // see logger
 	failure    atomic.Pointer[error]
-	observer   Observer // is told about changes of the log
+	observer   Observer
 	onDamage   func(replicastatus.Damage)
 	observed   atomic.Bool // the observer has asked to be told about the next change; see ObserveNextChange
 

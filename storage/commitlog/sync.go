@@ -8,7 +8,7 @@ import (
 
 // Flusher is the part of a log that makes records durable, and knows which ones are.
 //
-// The embedded core has the log's two locks. Sync holds syncMu throughout. It syncs the segments without mu, because mu blocks appends.
+// Sync holds the log's syncMu throughout. It syncs the segments without mu, because mu blocks appends.
 type Flusher struct {
 	*core
 	metadata  *Metadata
@@ -19,7 +19,7 @@ type Flusher struct {
 	// recoveryPoint is the offset below which the indexes are durable too. After a crash, the log is checked from there. It changes
 	// with mu held.
 	recoveryPoint  atomic.Int64
-	sealedUnsynced atomic.Bool // some sealed segment, which takes no more appends, is not durable yet
+	sealedUnsynced atomic.Bool // some sealed segment is not durable yet
 	// emptyAndUntouched means that the log was empty when it was loaded and has not changed since, so Close has nothing to sync.
 	// It is guarded by mu.
 	emptyAndUntouched bool
@@ -105,7 +105,7 @@ func (f *Flusher) switchDespiteFullDisk() error {
 	if f.commitSwitch.Load() == nil {
 		return nil
 	}
-	return f.syncFiles(f.takeUnsynced(nil)) // syncs the records, and then calls commitSwitch
+	return f.syncFiles(f.takeUnsynced(nil))
 }
 
 // syncAndAdvance syncs the log's files, and then raises the synced offset and the recovery point. The caller holds syncMu.

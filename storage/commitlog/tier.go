@@ -12,8 +12,8 @@ import (
 // ErrRemote means that an offset belongs to the log, but only remote storage has its record.
 var ErrRemote = errors.New("the offset is in remote storage")
 
-// Tier is the part of a log that tiered storage (KIP-405) uses. It hands out sealed segments, and learns
-// which ones have been copied. A segment is sealed when it is no longer the active one. Tier never accesses remote storage.
+// Tier is the part of a log that tiered storage uses. It hands out sealed segments, and learns which ones have been uploaded.
+// Tier never accesses remote storage.
 type Tier struct {
 	*core
 	metadata  *Metadata
@@ -50,7 +50,7 @@ func (t *Tier) SetCopied(offset int64, epoch int32) {
 	defer o.hwMu.Unlock()
 	beforeLocalRecords := offset < o.localStart() // then there is no local record whose epoch could be compared
 	if beforeLocalRecords || (offset < o.end.Load() && t.metadata.EpochAt(offset) == epoch) {
-		o.tierCopiedEnd.Store(max(offset+1, 0)) // the offset after the last copied one
+		o.tierCopiedEnd.Store(max(offset+1, 0))
 	}
 }
 
@@ -60,22 +60,22 @@ type Backlog struct {
 	SealedBytes int64 // the size of these sealed segments
 	// Since is when the oldest of these segments was sealed, or loaded at the broker's start. It is zero if there is none.
 	Since time.Time
-	// Unstable means that the oldest one cannot be copied yet, because it reaches above the last stable offset.
+	// Unstable means that the oldest one cannot be uploaded yet, because it reaches above the last stable offset.
 	Unstable bool
-	// UncopiedBytes is SealedBytes plus the size of the active segment. A segment that is partly copied counts as a whole.
+	// UncopiedBytes is SealedBytes plus the size of the active segment. A segment that is partly uploaded counts as a whole.
 	UncopiedBytes int64
-	Base          int64 // where the UncopiedBytes begin: a segment's base offset, or the next offset to copy if there are none
+	Base          int64 // where the UncopiedBytes begin: a segment's base offset, or the next offset to upload if there are none
 }
 
-// Backlog returns what remains to be copied. It never waits for the disk.
+// Backlog returns what remains to be uploaded. It never waits for the disk.
 func (t *Tier) Backlog() Backlog {
 	var b Backlog
 	all := t.segments.list()
-	from := max(t.offsets.tierCopiedEnd.Load(), t.offsets.start.Load()) // the first offset to copy
+	from := max(t.offsets.tierCopiedEnd.Load(), t.offsets.start.Load())
 	uncopied := segmentsFrom(all, from)
 	sealed, active := uncopied[:len(uncopied)-1], uncopied[len(uncopied)-1]
 	for i, s := range sealed {
-		if s.size.Load() == 0 { // an empty segment needs no copy of its own: the next segment's copy covers its offsets
+		if s.size.Load() == 0 { // an empty segment needs no upload of its own: that of the next segment covers its offsets
 			continue
 		}
 		if b.Segments == 0 {
@@ -87,16 +87,16 @@ func (t *Tier) Backlog() Backlog {
 	}
 	b.UncopiedBytes = b.SealedBytes
 	b.Base = from
-	if from < t.offsets.end.Load() { // otherwise everything is copied, and the active segment adds nothing
+	if from < t.offsets.end.Load() { // otherwise everything is uploaded, and the active segment adds nothing
 		b.UncopiedBytes += active.size.Load()
 		b.Base = uncopied[0].base
 	}
 	return b
 }
 
-// RollIfOlder seals the active segment if it got its first batch at least age ago, so that it can be copied.
-// If the segment had batches when the broker started, its age counts from the last write before that start.
-// Errors wrap kerr.KafkaStorageError.
+// RollIfOlder seals the active segment if it got its first batch at least age ago, so that it can be uploaded. If the segment
+// had batches when the broker started, its age counts from the last write before that start. Errors wrap
+// kerr.KafkaStorageError.
 func (t *Tier) RollIfOlder(age time.Duration, now time.Time) error {
 	if t.segments.active().size.Load() == 0 { // spares an empty segment the lock; the check is repeated under it
 		return nil

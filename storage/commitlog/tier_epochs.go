@@ -9,8 +9,7 @@ import (
 )
 
 // Tiered storage finds a record by its leader epoch and offset, so a log must know the epoch of every offset from its start on.
-// The log keeps the epochs as an ascending list of epochStart: an epoch and its first offset. This file restores the
-// beginning of that list from a remote segment.
+// This file restores the beginning of the list of epochs from a remote segment.
 
 // LacksEpochs reports whether a log with remote records has no leader epoch for its start offset. There are two causes.
 // The file of the epochs was lost, and only the later epochs could be rebuilt from the local batches. Or a crash has

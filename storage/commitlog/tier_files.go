@@ -8,17 +8,16 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// This file opens a sealed segment (any but the active one) so that it can be copied to remote storage. Tier is the part of a log
-// that deals with tiered storage.
+// This file opens a sealed segment for its upload.
 
 // SealedFiles has all that remote storage keeps of a segment, in Kafka's formats.
 type SealedFiles struct {
 	// Base is the segment's base offset. If empty segments come directly before it, Base is that of the first of them, because the
-	// copy covers their offsets too. Next is the base offset of the segment's successor.
+	// remote segment covers their offsets too. Next is the base offset of the segment's successor.
 	Base, Next   int64
 	MaxTimestamp int64 // the newest timestamp in the segment, or the file's modification time if no record has one
-	// Log has the batches. It stays readable until Release, even if retention deletes the segment. A truncation would
-	// change it. So a copy is valid only if this broker has led without interruption from Open to the end of the copy.
+	// Log has the batches. It stays readable until Release, even if retention deletes the segment. A truncation would change
+	// it. So a remote segment is valid only if this broker has led without interruption from Open to the end of the upload.
 	Log                    *io.SectionReader
 	OffsetIndex, TimeIndex []byte
 	Snapshot               []byte // the producers' state at Next
@@ -87,8 +86,9 @@ func (f *SealedFiles) Release() {
 // Open returns the first local segment that has records at or above the given offset. It returns nil if that segment is the
 // active one, or reaches above the last stable offset.
 //
-// Compaction leaves empty segments. These get no copy of their own, because Aiven's tiered storage plugin for Kafka, which uses
-// the same format, cannot read an empty copy. The result covers their offsets instead, so that the copies have no gap.
+// Compaction leaves empty segments. These get no remote segment of their own, because Aiven's tiered storage plugin for Kafka,
+// which uses the same format, cannot read an empty one. The result covers their offsets instead, so that the remote segments
+// have no gap.
 //
 // Open makes the segment durable first. Otherwise a power loss could destroy records that remote storage has, and
 // the log would use their offsets again. Errors wrap kerr.KafkaStorageError.
@@ -101,9 +101,9 @@ func (t *Tier) Open(from int64) (*SealedFiles, error) {
 }
 
 // syncAndOpen makes a segment durable and opens it. It returns nil if the segment has been removed meanwhile. base is the offset at
-// which the copy begins.
+// which the remote segment begins.
 //
-// The argument part is nil if the whole segment is copied. OpenStablePart (tier_part.go) copies only the batches below the last
+// The argument part is nil if the whole segment is uploaded. OpenStablePart (tier_part.go) opens only the batches below the last
 // stable offset, to free full disks. Then part describes these batches, and s has been shortened to end with them.
 func (t *Tier) syncAndOpen(s Sealed, base int64, part *firstBatches) (*SealedFiles, error) {
 	if err := t.appender.flusher.Sync(s.NextOffset); err != nil {
@@ -119,12 +119,12 @@ func (t *Tier) syncAndOpen(s Sealed, base int64, part *firstBatches) (*SealedFil
 	return nil, t.status.storageError("opening a segment for its copy", err)
 }
 
-// candidate finds the segment for Open, and the offset at which its copy begins.
+// candidate finds the segment for Open, and the offset at which its remote segment begins.
 func (t *Tier) candidate(from int64) (s Sealed, base int64, ok bool) {
 	list := t.segments.list()
 	stable := t.producers.lastStableOffset()
 	from = max(from, t.offsets.start.Load())
-	first := max(0, indexOfSegment(list, from)) // the index of the segment that contains this offset
+	first := max(0, indexOfSegment(list, from))
 	// Segment i is sealed if it has a successor, and is stable if that successor begins at or below the last stable offset.
 	for i := first; i+1 < len(list) && list[i+1].base <= stable; i++ {
 		if s := t.appender.reader.sealedAt(list, i); s.Size > 0 {
@@ -159,7 +159,8 @@ func (t *Tier) collectFiles(s Sealed, base int64, part *firstBatches) (f *Sealed
 	if err != nil {
 		return nil, err
 	}
-	// Index entries have offsets relative to the base offset, so they must change if the copy begins before the segment.
+	// Index entries have offsets relative to the base offset, so they must change if the remote segment begins before the local
+	// one.
 	if shift := s.BaseOffset - base; shift > 0 {
 		const timestampSize = 8 // a time index entry has its offset after the timestamp; an offset index entry begins with it
 		f.OffsetIndex = shiftIndex(f.OffsetIndex, offsetEntrySize, 0, shift)

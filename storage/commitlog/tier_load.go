@@ -1,8 +1,6 @@
 package commitlog
 
-// This file has the steps for tiered storage when a log is loaded from its directory. A tiered log may start below its first
-// local segment. The records from offsets.start up to offsets.remoteEnd are then only in remote storage. ld.options has the log's
-// offsets that the broker has saved in the checkpoint files of the log directory.
+// This file has the steps for tiered storage when a log is loaded from its directory.
 
 // loadRemoteRange lowers the start offset of a tiered log below its first segment. Call it when the leader
 // epochs are loaded.
@@ -44,7 +42,7 @@ func (ld *loader) tieredStartOffset() int64 {
 // caller empties it. This broker's own bootstrap, Log.StartAt, avoids that state by creating the segment last.
 func (ld *loader) isUnfinishedBootstrap() bool {
 	l, o := ld.log, ld.options
-	base := l.BaseOffset() // of the first local segment
+	base := l.BaseOffset()
 	hasRecordsOrEpochs := l.EndOffset() > base || len(l.Metadata.epochs.entries) > 0
 	if !l.offsets.hasRemote() || o.Clean || hasRecordsOrEpochs {
 		return false
@@ -55,8 +53,7 @@ func (ld *loader) isUnfinishedBootstrap() bool {
 	return lacksSnapshot && checkpointsAreBelowBase
 }
 
-// writeTierFiles writes the files that a tiered log lacks: its producer snapshots, and the "marker file". That is an empty file which
-// marks the log as tiered, so that later loads look for remote records whatever the topic's settings say.
+// writeTierFiles writes the files that a tiered log lacks: its producer snapshots, and the marker file (see tierState).
 func (ld *loader) writeTierFiles() error {
 	l := ld.log
 	l.Tier.completeSnapshots()

@@ -62,7 +62,7 @@ func (t *Tier) OpenStablePart(from int64, now time.Time) (*SealedFiles, error) {
 // keepsLocally reports whether local.retention.ms keeps a record with this timestamp on the disk.
 func (t *Tier) keepsLocally(timestampMS int64, now time.Time) bool {
 	keepMS := t.cfg.Load().LocalRetentionMS
-	if keepMS < 0 { // there is no limit
+	if keepMS < 0 {
 		return true
 	}
 	age := now.UnixMilli() - timestampMS

@@ -13,8 +13,8 @@ import (
 // caller of its functions holds the log's syncMu and mu.
 
 // selectForDeletion returns how many segments at the beginning of the log can be deleted from the disk. expiredCount is the number of
-// segments that have exceeded the local retention. Such a segment can be deleted only if it has been copied to remote storage, or is
-// below the log start offset. The method also writes the file of the leader epochs, and may roll the log.
+// segments that have exceeded the local retention. Such a segment can be deleted only if it has been uploaded, or is below the log
+// start offset. The method also writes the file of the leader epochs, and may roll the log.
 func (t *Tier) selectForDeletion(expiredCount int) (int, error) {
 	list := t.segments.list()
 	end := t.offsets.end.Load()
@@ -29,8 +29,8 @@ func (t *Tier) selectForDeletion(expiredCount int) (int, error) {
 	unneededCount := max(0, indexOfSegment(list, keepFrom))
 	deleteCount := min(expiredCount, unneededCount)
 
-	// The active segment is never copied. If it has expired, and no sealed segment waits for its copy, roll the log. The segment can
-	// then be copied, and is deleted by a later call.
+	// The active segment is never uploaded. If it has expired, and no sealed segment waits for its upload, roll the log. The segment
+	// can then be uploaded, and is deleted by a later call.
 	if activeExpired := expiredCount == len(list); !activeExpired {
 		return deleteCount, nil
 	}
@@ -62,14 +62,14 @@ func (t *Tier) saveEpochsAndFindFirstNeeded() (int64, error) {
 // load correctly after a crash. A full disk is no error, because the deletion makes room. The caller syncs the directory.
 func (t *Tier) prepareDeletion(base int64) error {
 	// While all records are local, the first segment shows the log start offset. After the deletion, only the checkpoint file
-	// shows it, so write that file now. If the file had an older start offset, the log would assume after a
-	// crash that remote storage has records which were never copied.
+	// shows it, so write that file now. If the file had an older start offset, the log would assume after a crash that remote
+	// storage has records which were never uploaded.
 	if !t.offsets.hasRemote() {
 		if err := t.metadata.writeCheckpoints(); err != nil {
 			return err
 		}
 	}
-	if err := t.tierState.createMarkerFile(); err != nil { // it says that the log is tiered
+	if err := t.tierState.createMarkerFile(); err != nil {
 		return err
 	}
 	list := t.segments.list()

@@ -13,8 +13,6 @@ import (
 // A tiered log needs a producer snapshot at the base offset of each segment. The snapshot is uploaded with the previous
 // segment. Without it, the producers' state could be rebuilt only from batches that have left the disk. Each roll writes a
 // snapshot, but a power loss, a full disk or an earlier compaction may have removed it. This file rebuilds missing snapshots.
-//
-// Tier and Producers share two locks, from their embedded core. mu blocks appends. syncMu keeps retention from deleting segments.
 
 // completeSnapshots writes the missing snapshots of a tiered log. Only its first call for a tiered log does any work. The
 // files must be complete because a Kafka broker may take over the directory, and Kafka uploads nothing past a missing

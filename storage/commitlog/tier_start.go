@@ -7,7 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// A new replica of a tiered partition does not copy the records that only remote storage has. Its log starts after them, and
+// A new replica of a tiered partition does not fetch the records that only remote storage has. Its log starts after them, and
 // gets only their leader epochs and the producers' state. This file installs those, so that a crash at any point is harmless.
 
 // remotePart is all that a log keeps of its remote records, which have the offsets from logStart to localStart − 1.
@@ -99,10 +99,10 @@ func (part remotePart) install(l *Log) error {
 
 // writeFiles writes the files of the second step. After an error the log has no new epochs.
 func (part remotePart) writeFiles(l *Log) error {
-	if err := l.Metadata.write(); err != nil { // the topic's id, if its file is outdated
+	if err := l.Metadata.write(); err != nil {
 		return err
 	}
-	if err := l.tierState.createMarkerFile(); err != nil { // a file that says that the log has remote records
+	if err := l.tierState.createMarkerFile(); err != nil {
 		return err
 	}
 	if err := l.Producers.snapshots.writeDurably(part.localStart, part.snapshot); err != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// tierState knows whether a log is tiered, which means that its older records may be only in remote storage.
+// tierState knows whether a log is tiered.
 //
 // A log gets a marker file, the empty tieredFile, before its first records leave the disk. After a restart, nothing else would
 // show reliably that it has remote records:
@@ -45,7 +45,7 @@ func (ts *tierState) createMarkerFile() error {
 	}
 	err := ts.dir.touch(tieredFile)
 	ts.hasMarkerFile = err == nil
-	ts.dir.changed = true // the directory needs a sync
+	ts.dir.changed = true
 	if vfs.IsNoSpace(err) {
 		return nil
 	}

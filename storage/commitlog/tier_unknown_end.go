@@ -2,9 +2,9 @@ package commitlog
 
 import "github.com/gracchus-mq/gracchus/protocol/record"
 
-// A tiered log keeps its older records in remote storage. A replica that has lost such a log gets a new, empty one. The new
-// log does not know where the partition ends, and must not reuse the offsets of the records in remote storage. So the
-// replica serves nobody until it has learned the end from the leader or from remote storage, and has called ConfirmEnd.
+// A replica that has lost a tiered log gets a new, empty one. The new log does not know where the partition ends, and must not
+// reuse the offsets of the records in remote storage. So the replica serves nobody until it has learned the end from the leader
+// or from remote storage, and has called ConfirmEnd.
 //
 // The empty file unknownEndFile keeps this state across restarts. The file is durable before the first segment exists, and
 // its removal is durable before the first record is appended.
@@ -65,14 +65,13 @@ func (ld *loader) loadUnknownEnd(hasFile bool) error {
 		return err
 	}
 	if hasRecords || !tiered {
-		return l.Tier.ConfirmEnd() // removes the file, and clears endUnknown again
+		return l.Tier.ConfirmEnd()
 	}
 	return nil
 }
 
 // hasRecords reports whether a segment has anything but control batches.
 func (ld *loader) hasRecords() (bool, error) {
-	// The message formats before 2 have no control batches.
 	isData := func(h header, head []byte) bool { return h.magic < 2 || !record.Batch(head).IsControl() }
 	for _, s := range ld.log.segments.list() {
 		if _, found, err := s.file.findBatch(0, s.size.Load(), isData); found || err != nil {

@@ -80,7 +80,6 @@ func (x *timeIndex) lastInto(e []byte) (timestampOffset, error) {
 // offset. All batches that end before the returned offset have lower timestamps, so a search can skip them.
 func (x *timeIndex) lookup(timestamp int64) (timestampOffset, error) {
 	var e [timeEntrySize]byte
-	// search copies the last entry that meets the condition into e, and returns its index, or −1.
 	i, err := x.search(func(e []byte) bool { return x.parse(e).timestamp <= timestamp }, e[:])
 	if err != nil || i < 0 {
 		return timestampOffset{record.NoTimestamp, x.file.base}, err

@@ -31,11 +31,10 @@ func (l *Log) TruncateTo(offset int64) error {
 // truncation removes the end of a log, or all of it. The caller of its methods holds the log's syncMu and mu.
 type truncation struct {
 	log *Log
-	// save is called before a segment is removed as a whole. SetAsideAndTruncateTo uses it to save committed records for the operator.
+	// save is called before a segment is removed as a whole. SetAsideAndTruncateTo uses it to set committed records aside.
 	save saveFunc
 }
 
-// truncateTo does the work of TruncateTo.
 func (t truncation) truncateTo(offset int64) error {
 	l := t.log
 	if end := l.offsets.end.Load(); offset >= end {
@@ -95,11 +94,10 @@ func (t truncation) cutSegments(remaining, removed []*segment, end, size int64) 
 	l.offsets.truncate(end)
 	l.noteTruncation(end) // tells a Copy, which may be moving the log to another directory
 	l.segments.publish(slices.Clip(remaining))
-	l.Reader.tail.reset(s, end, size) // the cached positions of the newest batches
+	l.Reader.tail.reset(s, end, size)
 	s.size.Store(size)
 	lower(&l.Reader.loadedEnd, end)
 
-	// Now change the files.
 	if err := l.Retention.deleted.saveThenDropAll(slices.Backward(removed), t.save); err != nil {
 		return err
 	}

@@ -8,8 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// This file empties a log. The type truncation (truncate.go) does the work. Its function save gets each segment before the segment
-// is removed, and may keep the records for the operator.
+// This file empties a log. The type truncation (truncate.go) does the work.
 
 // TruncateFullyAndStartAt empties the log, which then begins and ends at offset.
 func (l *Log) TruncateFullyAndStartAt(offset int64) error {
@@ -37,7 +36,7 @@ func (t truncation) emptyAndStartAt(offset int64) error {
 	if err := l.Retention.deleted.saveThenDropAll(slices.Backward(list), t.save); err != nil {
 		return l.status.fail("truncating", err)
 	}
-	t.forgetCommitted() // the removed records no longer count as committed
+	t.forgetCommitted()
 	l.endDamage(func(damage) bool { return true }, replicastatus.DamageRemoved, removedByTruncation)
 	if err := errors.Join(l.dir.remove(damageFile), l.startEmpty(offset)); err != nil {
 		return l.status.fail("truncating", err)
@@ -69,7 +68,7 @@ func (l *Log) startEmpty(offset int64) error {
 		return err
 	}
 	s.releaseEmptyIndexes() // an empty segment needs no memory and no descriptors for them
-	l.dir.changed = true    // the next sync must include the directory
+	l.dir.changed = true
 	l.Producers.reset(offset)
 	l.segments.publish([]*segment{s})
 	l.Reader.tail.reset(s, offset, 0)

@@ -18,8 +18,8 @@ import (
 // The checksum covers a batch from its attributes on. A wrong length or format changes which bytes that are, so it fails too. That
 // leaves two fields:
 //
-//   - The base offset is right if the batch continues the one before it, and the next one continues it. Compaction leaves "holes":
-//     offsets without a batch. The batches beside a hole therefore have entries in the offset index.
+//   - The base offset is right if the batch continues the one before it, and the next one continues it. The batches beside a hole
+//     have entries in the offset index.
 //   - The leader epoch must be the one that the log's list has for these offsets.
 //
 // Only one goroutine may use a verifier.

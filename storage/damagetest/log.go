@@ -112,7 +112,7 @@ func (l Log) From(offset int64) Log {
 }
 
 // WithRemote returns the whole log of a tiered partition. remote has the content of the bucket's segments, by their keys. It fails if
-// one of them is damaged, or if two copies of a batch differ.
+// one of them is damaged, or if two of them differ in a batch.
 func (l Log) WithRemote(remote map[string][]byte) (Log, error) {
 	byOffset := map[int64]record.Batch{}
 	for _, b := range l {

@@ -12,7 +12,7 @@ import (
 func (s *State) Append(b record.Batch) *CompletedTxn {
 	var ended *CompletedTxn
 	switch {
-	case !b.HasProducerID(): // the batch belongs to no producer's state
+	case !b.HasProducerID():
 		if b.Count() == 0 {
 			s.appendEmpty(b)
 		}
@@ -29,13 +29,13 @@ func (s *State) Append(b record.Batch) *CompletedTxn {
 func (s *State) appendData(b record.Batch) {
 	p := s.producer(b.ProducerID())
 	p.setEpoch(b.ProducerEpoch())
-	p.addBatch(cachedBatch(b)) // the last batches are remembered to detect duplicates
+	p.addBatch(cachedBatch(b))
 	p.wroteAfterGap = s.gap.To > 0
 	p.LastTimestamp = b.MaxTimestamp()
 	if b.IsTransactional() {
 		s.consumeVerification(p)
 	}
-	if b.IsTransactional() && p.TxnFirstOffset < 0 { // the producer has no open transaction yet
+	if b.IsTransactional() && p.TxnFirstOffset < 0 {
 		p.TxnFirstOffset = b.BaseOffset()
 		s.open = insert(s.open, transaction{
 			producerID:  p.ID,
@@ -83,7 +83,7 @@ func (s *State) appendMarker(b record.Batch) *CompletedTxn {
 		Aborted:          m.Type == record.ControlAbort,
 		LastStableOffset: b.BaseOffset() + 1,
 	}
-	p.endedTxnOffset = ended.FirstOffset // tells later whether this transaction was mirrored from another cluster
+	p.endedTxnOffset = ended.FirstOffset // tells later whether this transaction was mirrored
 	p.TxnFirstOffset = -1
 	s.open = slices.DeleteFunc(s.open, func(t transaction) bool { return t.producerID == p.ID })
 	if len(s.open) > 0 {

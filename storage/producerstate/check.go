@@ -81,7 +81,7 @@ func (s *State) checkFirst(b record.Batch, o record.Origin) error {
 	if err := s.checkVerified(b); err != nil {
 		return err
 	}
-	if o != record.Client { // the remaining checks are only for the batches of clients
+	if o != record.Client {
 		return nil
 	}
 	// As in Kafka, an unknown producer counts as having the epoch −1 (NoProducerEpoch), so only a lower one is outdated.
@@ -126,7 +126,7 @@ func (p *Producer) checkMarker(b record.Batch) error {
 	if err != nil {
 		return err
 	}
-	if !ok { // the batch is not a transaction marker
+	if !ok {
 		return nil
 	}
 	if err := p.checkEpoch(b.ProducerEpoch()); err != nil {

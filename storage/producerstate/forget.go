@@ -10,7 +10,6 @@ func (s *State) ForgetBefore(id, offset int64) {
 	if !known {
 		return
 	}
-	// endedTxnOffset is inside the producer's last ended transaction, or 0 without one.
 	noLaterTxnEnded := p.endedTxnOffset < offset
 	if noLaterTxnEnded {
 		p.CoordinatorEpoch = -1 // it came from the marker of a forgotten transaction

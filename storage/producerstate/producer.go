@@ -29,9 +29,9 @@ type Producer struct {
 	addedInPeriod Period
 	// endedTxnOffset is an offset inside the producer's transaction that has ended last, or 0.
 	//
-	// A topic may begin with records that were copied from another cluster, where the same producer id meant another producer.
-	// ForgetBefore removes what those records have left in this state. endedTxnOffset tells it whether the ended transaction was
-	// a copied one. The marker's offset would not tell, because this cluster may abort a copied transaction with a marker of its own.
+	// A topic may begin with records that a mirror has copied, and in the source the same producer id meant another producer.
+	// ForgetBefore removes what those records have left in this state. endedTxnOffset tells it whether the ended transaction was a
+	// copied one. The marker's offset would not tell, because this cluster may abort a copied transaction with a marker of its own.
 	endedTxnOffset int64
 }
 

@@ -91,7 +91,7 @@ func decodeProducer(e []byte) Producer {
 	last.OffsetDelta = wire.Int32(e[22:26])
 	p.LastTimestamp = wire.Int64(e[26:34])
 	p.CoordinatorEpoch = wire.Int32(e[34:38])
-	p.TxnFirstOffset = max(-1, wire.Int64(e[38:46])) // -1 means that no transaction is open
+	p.TxnFirstOffset = max(-1, wire.Int64(e[38:46]))
 
 	if last.LastOffset < 0 { // the producer has no batch
 		return p
@@ -100,9 +100,9 @@ func decodeProducer(e []byte) Producer {
 	p.addBatch(last)
 	p.incomplete = true // the producer's earlier batches are only in the log
 
-	// endedTxnOffset is any offset inside the producer's last ended transaction. It tells whether that transaction was mirrored from
-	// another cluster. The snapshot lacks it, but if no transaction is open, the last batch's offset will do. For a producer that uses
-	// no transactions, the value does no harm.
+	// endedTxnOffset is any offset inside the producer's last ended transaction. It tells whether that transaction was mirrored. The
+	// snapshot lacks it, but if no transaction is open, the last batch's offset will do. For a producer that uses no transactions, the
+	// value does no harm.
 	if p.TxnFirstOffset < 0 {
 		p.endedTxnOffset = last.LastOffset
 	}

@@ -36,7 +36,6 @@ func (t *table) get(id int64) (p *Producer, known bool) {
 	return p, known
 }
 
-// put adds or replaces a producer.
 func (t *table) put(p *Producer) {
 	if t.byID == nil {
 		t.byID = map[int64]*Producer{}

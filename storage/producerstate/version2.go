@@ -30,7 +30,7 @@ const NoPeriod Period = 0
 // transaction.partition.verification.enable is off. BeginAdd returns nil if the coordinator has already added the partition to the
 // open transaction in this period. The error wraps kerr.InvalidProducerEpoch.
 func (s *State) BeginAdd(id int64, epoch int16, sequence int32, period Period, nowMS int64) (*Verification, error) {
-	if id < 0 { // the batch has no producer id
+	if id < 0 {
 		return nil, nil
 	}
 	if p, known := s.producers.get(id); known {

@@ -1,10 +1,9 @@
 package remote
 
-// This file finds out which offsets of a log have a finished copy in remote storage. A Table lists the remote segments of a
-// partition. After an unclean election, some of them may have records that the log no longer has. These do not count. To tell them
-// apart, each function takes the log's Lineage: which leader epoch wrote which offsets.
+// This file finds out which offsets of a log are in finished segments. After an unclean election, some segments may have records
+// that the log no longer has. These do not count. To tell them apart, each function takes the log's Lineage.
 
-// FirstMissing returns the first offset at or after from that no finished copy has.
+// FirstMissing returns the first offset at or after from that no finished segment has.
 func (t *Table) FirstMissing(l Lineage, from int64) int64 {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -13,7 +12,7 @@ func (t *Table) FirstMissing(l Lineage, from int64) int64 {
 
 func (t *Table) firstMissing(l Lineage, from int64) int64 {
 	for {
-		s, last := t.find(l, from) // the copy that has this offset, and the last offset that it shares with the log
+		s, last := t.find(l, from)
 		if s == nil {
 			return from
 		}
@@ -21,41 +20,40 @@ func (t *Table) firstMissing(l Lineage, from int64) int64 {
 	}
 }
 
-// FirstPresent returns the first offset at or after from that a finished copy has, or the log end offset.
+// FirstPresent returns the first offset at or after from that a finished segment has, or the log end offset.
 func (t *Table) FirstPresent(l Lineage, from int64) int64 {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	first := l.End
-	for _, s := range t.ordered { // by start offset
+	for _, s := range t.ordered {
 		if s.Start >= first {
 			break
 		}
-		// LastShared is the highest offset at which the segment and the log have the same record.
 		if s.State == CopyFinished && l.LastShared(s) >= from {
-			// A segment lists no epochs for the offsets that were below the log start offset when it was copied. Such offsets cannot
-			// be read, so they count as missing.
+			// A segment lists no epochs for the offsets that were below the log start offset when it was uploaded. Such offsets
+			// cannot be read, so they count as missing.
 			first = min(first, max(from, s.firstOffsetWithEpoch()))
 		}
 	}
 	return first
 }
 
-// Copied returns the last offset up to which the local segments have copies, or −1 if nothing was ever copied. It stops at
-// a gap, so that the leader copies the gap before any replica deletes it. The result is below localStart if that offset has no copy.
+// Copied returns the last offset up to which the local segments are uploaded, or −1 if nothing was ever uploaded. It stops at a gap,
+// so that the leader uploads the gap before any replica deletes it. The result is below localStart if that offset is not uploaded.
 func (t *Table) Copied(l Lineage, localStart int64) int64 {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	lastBeforeGap := t.firstMissing(l, localStart) - 1
-	// If the first local offset has no copy, lastBeforeGap is localStart−1, even if the copies end earlier or there are none. So limit
-	// it to t.highest, the highest offset of any finished copy so far, or −1. Gaps below localStart are not checked.
+	// If the first local offset is not uploaded, lastBeforeGap is localStart−1, even if the remote segments end earlier or there are
+	// none. So limit it to t.highest. Gaps below localStart are not checked.
 	return min(lastBeforeGap, t.highest)
 }
 
-// WasDeleted reports whether a leader has deleted the copy of this offset, or of a later one in its epoch.
+// WasDeleted reports whether a leader has deleted the remote segment of this offset, or of a later one in its epoch.
 func (t *Table) WasDeleted(l Lineage, offset int64) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	epoch, _ := l.EpochAt(offset)
-	last, found := t.deleted[epoch] // the epoch's highest offset whose copy was deleted
+	last, found := t.deleted[epoch] // the epoch's highest offset whose remote segment was deleted
 	return found && offset <= last
 }

@@ -2,7 +2,6 @@ package remote
 
 // AfterDeleted returns the offset after the last record that a leader has deleted from remote storage, or 0 if none was deleted.
 // A lost log that is rebuilt from the objects in the store must start there, or it would make deleted records readable again.
-// l describes the log: which leader epoch wrote which of its offsets.
 //
 // t.deleted has the highest deleted offset of each leader epoch. Records are deleted from the oldest on. So if records of a later
 // epoch than the log's newest were deleted, the whole log is outdated, and the result is its end.

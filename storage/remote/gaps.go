@@ -1,7 +1,7 @@
 package remote
 
-// Table.find looks up the remote segment that has an offset in the same leader epoch as the local log. The log's
-// epochs are its Lineage. This file handles the offsets for which that fails because of compaction.
+// Table.find looks up the remote segment that has an offset in the same leader epoch as the local log. This file handles the
+// offsets for which that fails because of compaction.
 //
 // A replica learns of an epoch from the epoch's first batch. Suppose that epoch 7 began at offset 100, and compaction has
 // removed the offsets 100 to 119, leaving a gap. A replica that was filled afterwards believes that epoch 7 began at 120. It
@@ -20,8 +20,8 @@ package remote
 // such segment, it returns nil and −1. The caller holds mu.
 func (t *Table) findAcrossGap(l Lineage, offset int64) (*Segment, int64) {
 	// First look for a segment that agrees with the log on a later offset.
-	for s := range t.copiesOf(offset) { // the completely uploaded segments that have the offset
-		if last := l.LastShared(s); last >= offset { // last is the highest offset on whose epoch s and the log agree
+	for s := range t.copiesOf(offset) {
+		if last := l.LastShared(s); last >= offset {
 			return s, last
 		}
 	}

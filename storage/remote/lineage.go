@@ -6,9 +6,9 @@ import (
 	"sort"
 )
 
-// Lineage is the history of a log: which leader epoch wrote which offsets. Two logs that have an offset in the same
-// epoch have the same records up to it. The lineage thus distinguishes a log's own remote segments from "foreign" ones,
-// whose records an unclean election has removed from the log.
+// Lineage is the history of a log's leader epochs. Two logs that have an offset in the same epoch have the same records up to
+// it. The lineage thus distinguishes a log's own remote segments from "foreign" ones, whose records an unclean election has
+// removed from the log.
 type Lineage struct {
 	Epochs []Epoch // in ascending order. An epoch may have no records.
 	End    int64   // the log end offset
@@ -17,7 +17,6 @@ type Lineage struct {
 // EpochAt returns the epoch of the record at an offset, and the last offset of that epoch. Both are −1 if the lineage
 // does not have the offset.
 func (l Lineage) EpochAt(offset int64) (epoch int32, last int64) {
-	// i is the last epoch that starts at or below the offset.
 	i := sort.Search(len(l.Epochs), func(i int) bool { return l.Epochs[i].Start > offset }) - 1
 	if i < 0 || offset >= l.End {
 		return -1, -1

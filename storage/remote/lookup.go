@@ -6,12 +6,10 @@ import (
 	"sort"
 )
 
-// This file finds the remote segment that has a record. Only finished copies count: the segments whose upload is complete.
-//
-// The offset alone is not enough. After an unclean election, the table can have segments of another history, whose records are no longer
-// in the log. Their Lineage, which says which leader epoch wrote which offsets, tells them apart.
+// This file finds the finished segment that has a record. The offset alone is not enough. After an unclean election, the table can have
+// segments of another history, whose records are no longer in the log. Their Lineage tells them apart.
 
-// Lookup returns a finished copy that has the offset in this epoch, or nil.
+// Lookup returns a finished segment that has the offset in this epoch, or nil.
 func (t *Table) Lookup(epoch int32, offset int64) *Segment {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -30,7 +28,7 @@ func (t *Table) lookup(epoch int32, offset int64) *Segment {
 	return nil
 }
 
-// copiesOf yields the finished copies that contain offset, whatever its leader epoch in the copy. The caller holds mu.
+// copiesOf yields the finished segments that contain offset, whatever its leader epoch in them. The caller holds mu.
 func (t *Table) copiesOf(offset int64) iter.Seq[*Segment] {
 	return func(yield func(*Segment) bool) {
 		above := sort.Search(len(t.ordered), func(i int) bool { return t.ordered[i].Start > offset })
@@ -50,8 +48,9 @@ func (t *Table) copiesOf(offset int64) iter.Seq[*Segment] {
 	}
 }
 
-// Find returns a finished copy that has a log's record at this offset, or nil. l is the log's lineage. Find also returns the last
-// offset of the segment that belongs to the log. After an unclean election, the segment's higher offsets can be of another history.
+// Find returns a finished segment that has a log's record at this offset, or nil. l is the log's lineage. Find also returns the
+// last offset of the segment that belongs to the log. After an unclean election, the segment's higher offsets can be of another
+// history.
 func (t *Table) Find(l Lineage, offset int64) (s *Segment, last int64) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -64,12 +63,12 @@ func (t *Table) find(l Lineage, offset int64) (s *Segment, last int64) {
 	if s != nil {
 		return s, t.lastInLog(l, s)
 	}
-	if epoch < 0 || offset > t.highest { // the lineage does not cover the offset, or no copy reaches it
+	if epoch < 0 || offset > t.highest { // the lineage does not cover the offset, or no segment reaches it
 		return nil, -1
 	}
-	// No copy has the offset in the epoch that the log assumes. But the log's lineage may place the start of an epoch too late: a
-	// replica takes the start from the first batch that it receives in that epoch, and compaction may have removed the epoch's
-	// earlier batches. So a copy that has the offset in another epoch can still belong to the log.
+	// No segment has the offset in the epoch that the log assumes. But the log's lineage may place the start of an epoch too
+	// late: a replica takes the start from the first batch that it receives in that epoch, and compaction may have removed the
+	// epoch's earlier batches. So a segment that has the offset in another epoch can still belong to the log.
 	return t.findAcrossGap(l, offset)
 }
 

@@ -23,7 +23,7 @@ func (t *Table) Obsolete(log Log, r Retention) []*Segment {
 //   - Lower: the segment goes if it ends below the log start offset, or if its retention time is over.
 //
 // A lower epoch alone is no reason to delete. Suppose that the only replica has lost its disk, and the log has begun again at offset
-// 0 with a higher epoch. The segments with lower epochs are then the last copies of the lost records.
+// 0 with a higher epoch. The segments with lower epochs are then the only ones that have the lost records.
 func isOutdated(s *Segment, log Log, r Retention) bool {
 	if len(log.Epochs) == 0 {
 		return false
@@ -51,7 +51,6 @@ func (t *Table) isRedundant(s *Segment, log Log) bool {
 	if firstNeeded > s.End { // all of s is below the log start offset; only isOutdated decides about such a segment
 		return false
 	}
-	// firstMissing returns the lowest offset from firstNeeded on that no finished segment has.
 	return t.firstMissing(s.lineage(), firstNeeded) > s.End
 }
 

@@ -11,8 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// This file encodes and decodes the records of __remote_log_metadata, in Kafka's format. They say which segments are in
-// tiered storage.
+// This file encodes and decodes the records of __remote_log_metadata, in Kafka's format.
 
 // The format is a flexible one (KIP-482), so each structure ends with tagged fields. This file writes none, and
 // skips those that it reads (in.Tags).

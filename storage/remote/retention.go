@@ -2,12 +2,12 @@ package remote
 
 import "iter"
 
-// This file applies retention to the remote segments of one partition, which a Table lists. The leader first moves the log start
-// offset to RetainedStart, and then deletes the segments that Obsolete returns.
+// This file applies retention to the remote segments of one partition. The leader first moves the log start offset to
+// RetainedStart, and then deletes the segments that Obsolete returns.
 
 // Log is what retention needs to know of the leader's log.
 type Log struct {
-	Lineage             // its leader epochs; they distinguish its own segments from those that an unclean election has discarded
+	Lineage
 	Start         int64 // the log start offset
 	Copied        int64 // the last offset up to which the log is in remote storage
 	UncopiedBytes int64 // the local bytes above Copied
@@ -22,7 +22,7 @@ type Retention struct {
 func (r Retention) isTooOld(s *Segment) bool {
 	newest := s.MaxTimestamp
 	if newest < 0 { // the records have no timestamps
-		newest = s.EventTimestamp // when the copy began
+		newest = s.EventTimestamp // when the upload began
 	}
 	return r.MS >= 0 && newest <= r.NowMS-r.MS
 }
@@ -35,7 +35,7 @@ type part struct {
 	bytes   int64 // the segment's size in proportion to the offsets that it adds
 }
 
-// RetainedStart returns the start offset that keeps a log within its limits. Only copied records expire.
+// RetainedStart returns the start offset that keeps a log within its limits. Only uploaded records expire.
 func (t *Table) RetainedStart(log Log, r Retention) int64 {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -66,7 +66,7 @@ func (t *Table) excessBytes(log Log, r Retention) (excess int64, mayBeTooLarge b
 	return size - r.Bytes, true
 }
 
-// parts yields the log's copied offsets in order, as parts that do not overlap. The caller holds mu.
+// parts yields the log's uploaded offsets in order, as parts that do not overlap. The caller holds mu.
 func (t *Table) parts(log Log) iter.Seq[part] {
 	return func(yield func(part) bool) {
 		next := log.Start // the offsets from next to log.Copied are in no part yet

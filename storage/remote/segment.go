@@ -1,6 +1,7 @@
-// Package remote describes the segments in tiered storage (KIP-405): their records in the topic
-// __remote_log_metadata, the table that these records build, and the rules that choose segments to read and to delete.
-// It does no I/O. Package objects stores the segments, and package tiering moves them.
+// Package remote describes the segments in tiered storage (KIP-405): their records in the topic __remote_log_metadata, the
+// table that these records build, and the rules that choose segments to read and to delete. It does no I/O. Package objects
+// stores the segments. Package tiering uploads them, and defines the words of uploads. ¶ A segment is finished if its upload is
+// complete (CopyFinished). A log's lineage says which leader epoch wrote which of its offsets.
 package remote
 
 import (
@@ -15,7 +16,7 @@ type Partition struct {
 	TopicID protocol.TopicID
 }
 
-// SegmentID is a random id. Each attempt to copy a segment gets a new one.
+// SegmentID is a random id. Each attempt to upload a segment gets a new one.
 type SegmentID [16]byte
 
 // String returns the id as it stands in the keys of objects.
@@ -24,7 +25,7 @@ func (id SegmentID) String() string { return protocol.TopicID(id).String() }
 // State is the state of a remote segment. The values are Kafka's.
 type State int8
 
-// The states in their order. A segment whose copy has failed skips CopyFinished.
+// The states in their order. A segment whose upload has failed skips CopyFinished.
 const (
 	CopyStarted State = iota
 	CopyFinished
@@ -38,22 +39,22 @@ type Epoch struct {
 	Start int64
 }
 
-// Segment describes a copy of a log segment. A segment in a [Table] is immutable.
+// Segment describes a remote segment. A segment in a [Table] is immutable.
 type Segment struct {
 	Partition      *Partition // all segments of a table share it
 	ID             SegmentID
 	Start, End     int64 // the first and the last offset
 	MaxTimestamp   int64
-	EventTimestamp int64   // when the copy began
+	EventTimestamp int64   // when the upload began
 	Epochs         []Epoch // in ascending order; the first one begins at Start, or at the log start offset if that was higher
 	Custom         []byte  // the custom metadata of KIP-917, which only package objects interprets; may be nil
-	Broker         int32   // the broker that made the copy
+	Broker         int32   // the broker that uploaded it
 	Size           int32   // the size of the segment's file
 	State          State
 }
 
 // firstOffsetWithEpoch returns the lowest offset by which the segment can be found. It is above Start if the log started inside the
-// segment when it was copied.
+// segment when it was uploaded.
 func (s *Segment) firstOffsetWithEpoch() int64 { return max(s.Start, s.Epochs[0].Start) }
 
 func (s *Segment) String() string {

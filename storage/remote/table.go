@@ -11,8 +11,7 @@ import (
 // Table has the remote segments of one partition. Replicas roll at different offsets, so segments can overlap after a
 // change of the leader. A Table is safe for concurrent use.
 //
-// A segment goes through the states CopyStarted, CopyFinished, DeleteStarted and DeleteFinished, in this order. A "finished copy"
-// is a segment in the state CopyFinished.
+// A segment goes through the states CopyStarted, CopyFinished, DeleteStarted and DeleteFinished, in this order.
 type Table struct {
 	partition Partition
 
@@ -23,15 +22,14 @@ type Table struct {
 	ordered []*Segment // sorted by compareSegments
 	// widest is the largest End − Start so far. It limits the search for the segments that have an offset.
 	widest  int64
-	highest int64           // the highest End of a finished copy so far, or −1
-	deleted map[int32]int64 // for each epoch, the highest offset of a finished copy that was deleted
+	highest int64           // the highest End of a finished segment so far, or −1
+	deleted map[int32]int64 // for each epoch, the highest offset of a finished segment that was deleted
 	totals  Totals
 }
 
-// offsetRange has the Start and End of a segment.
 type offsetRange struct{ start, end int64 }
 
-// Totals counts the segments whose copy is finished.
+// Totals counts the finished segments.
 type Totals struct{ Segments, Bytes int64 }
 
 // NewTable returns an empty table.
@@ -81,7 +79,7 @@ func (t *Table) update(old *Segment, state State, custom []byte) {
 		t.totals.Segments++
 		t.totals.Bytes += int64(s.Size)
 		t.highest = max(t.highest, s.End)
-	case old.State == CopyFinished: // the deletion of a finished copy begins
+	case old.State == CopyFinished: // the deletion of a finished segment begins
 		t.totals.Segments--
 		t.totals.Bytes -= int64(s.Size)
 		t.noteDeleted(&s)
@@ -162,7 +160,7 @@ func (t *Table) Segments() []*Segment {
 	return slices.Clone(t.ordered)
 }
 
-// Totals counts the finished copies, including those that overlap or that an unclean election has discarded.
+// Totals counts the finished segments, including those that overlap or that an unclean election has discarded.
 func (t *Table) Totals() Totals {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

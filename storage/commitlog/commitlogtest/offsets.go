@@ -12,9 +12,7 @@ import (
 // meanwhile.
 func CheckOffsets(l *commitlog.Log) error {
 	end := l.EndOffset()
-	// Each chain lists offsets that must be in ascending order. base is the first offset of the oldest segment, and local start
-	// the first offset that can be read from the disk. copied is the last offset in remote storage. The records below synced are
-	// durable, and those below cleaned are compacted. copied and cleaned are −1 if there are no such records.
+	// Each chain lists offsets that must be in ascending order.
 	chains := []struct {
 		names   string
 		offsets []int64

@@ -22,8 +22,8 @@ const (
 )
 
 // credentialsCache keeps the S3 credentials ("keys") from a source, such as the settings or a file. Each S3 request first calls
-// refresh, which renews the credentials when that is due. The cache of the S3 client minio-go is not enough: it would block all
-// requests during a renewal, and drop valid credentials if the renewal fails.
+// refresh, which renews the credentials when that is due. The cache of minio-go is not enough: it would block all requests
+// during a renewal, and drop valid credentials if the renewal fails.
 type credentialsCache struct {
 	source  keySource
 	signer  *credentials.Credentials // hands the current credentials to minio-go

@@ -17,7 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// This file takes the credentials for an S3 bucket from a profile in ~/.aws. minio-go is the S3 client library.
+// This file takes the credentials for an S3 bucket from a profile in ~/.aws.
 
 // profileSource returns the source for the chosen profile. If the profile has no keys of its own, minio-go gets them, from
 // the profile's credential_process or by SSO.

@@ -20,7 +20,7 @@ import (
 // This file finds the credentials for an S3 bucket. They come from the broker's settings, from a file that the settings name, or
 // from one of AWS's "providers": the environment variables, a profile in ~/.aws, or an IAM role. The role may be that of a web
 // identity, of the container or of the EC2 instance. Unless the settings name a provider, the first one that is configured is used
-// (the "default chain"). minio-go is the S3 client library.
+// (the "default chain").
 
 const credentialsRemedy = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, choose a profile with AWS_PROFILE, or give the machine a role"
 

@@ -8,8 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// Env gives a bucket its access to files and the network. The zero value uses the operating system. A bucket is the store of tiered
-// storage: either an S3 bucket, or a folder with a file for each object.
+// Env gives a bucket its access to files and the network. The zero value uses the operating system.
 type Env struct {
 	// FS is the file system of the folder. It also has the file with S3 credentials, if the settings name one in the way of Aiven's
 	// tiered storage plugin for Kafka.
@@ -39,5 +38,5 @@ func Open(store remoteconfig.Store, env Env) (Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	return longNames{b}, nil // splits the directory names that would be too long for a file system
+	return longNames{b}, nil
 }

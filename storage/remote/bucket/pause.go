@@ -14,14 +14,12 @@ func WithPause(ctx context.Context, pause func()) context.Context {
 	return context.WithValue(ctx, pauseKey{}, pause)
 }
 
-// pause calls the function that WithPause has stored in ctx, if there is one.
 func pause(ctx context.Context) {
 	if f, ok := ctx.Value(pauseKey{}).(func()); ok {
 		f()
 	}
 }
 
-// pausingReader pauses before each read.
 type pausingReader struct {
 	ctx  context.Context
 	from io.Reader

@@ -71,7 +71,7 @@ func (b *requestBody) use(f func() (int, error)) (int, error) {
 	}
 	defer func() { b.useToken <- struct{}{} }()
 	defer b.watchdog.restart()
-	pause(b.watchdog.ctx) // may sleep briefly if the caller has asked for pauses; see WithPause
+	pause(b.watchdog.ctx)
 	return f()
 }
 

@@ -20,7 +20,7 @@ type s3 struct {
 	settings  remoteconfig.S3
 	core      *minio.Core
 	transport *http.Transport
-	keys      *credentialsCache // the credentials
+	keys      *credentialsCache
 	checksums checksums
 }
 

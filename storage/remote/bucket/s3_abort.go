@@ -9,8 +9,6 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// This file removes unfinished multipart uploads from an S3 bucket.
-
 func (b *s3) AbortUploads(ctx context.Context, prefix string) error {
 	err := b.abortListed(ctx, prefix, func(key string) bool { return strings.HasPrefix(key, prefix) })
 	return failed(b, "abort the uploads of", prefix, err)
@@ -18,8 +16,8 @@ func (b *s3) AbortUploads(ctx context.Context, prefix string) error {
 
 // abortListed lists the unfinished uploads with a prefix, and aborts those for which chosen(key) is true.
 func (b *s3) abortListed(ctx context.Context, prefix string, chosen func(key string) bool) error {
-	// A "directory bucket" of S3 Express can list only prefixes that end in a slash. If the bucket's name shows that it is one,
-	// b.listable shortens the prefix to its folder.
+	// A directory bucket can list only prefixes that end in a slash. If the bucket's name shows that it is one, b.listable
+	// shortens the prefix to its folder.
 	prefix = b.listable(prefix)
 	err := b.abortPages(ctx, prefix, chosen)
 	if isUnsupported(err) && folderOf(prefix) != prefix { // an alias or a gateway can hide the name of a directory bucket

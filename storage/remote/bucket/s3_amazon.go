@@ -9,8 +9,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
-// This file has what is special about Amazon's own S3, as opposed to compatible stores. A "directory bucket" is a bucket of S3 Express.
-// Its name has the form NAME--ZONE--x-s3, it has hosts of its own, and its requests are signed with the keys of a session.
+// This file has what is special about Amazon's own S3, as opposed to compatible stores.
 
 const (
 	awsHost       = "s3.amazonaws.com"

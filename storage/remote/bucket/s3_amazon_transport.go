@@ -12,15 +12,13 @@ import (
 
 // amazonTransport corrects the hosts that minio-go chooses from its built-in tables of regions. For a region that is
 // not in them, minio-go takes the host of us-east-1, or no host at all for a directory bucket.
-//
-// A directory bucket (S3 Express) is named NAME--ZONE--x-s3. Its requests are signed with the keys of a session.
 type amazonTransport struct {
 	next      http.RoundTripper
 	bucket    *s3
 	dualstack bool // use the hosts that have both IPv4 and IPv6
 }
 
-// choosesHost reports whether minio-go, the client library, replaces an endpoint by the host of the region.
+// choosesHost reports whether minio-go replaces an endpoint by the host of the region.
 func choosesHost(endpoint *url.URL) bool {
 	return s3utils.IsAmazonEndpoint(*endpoint) && !s3utils.IsAmazonFIPSEndpoint(*endpoint) && !s3utils.IsAmazonPrivateLinkEndpoint(*endpoint)
 }

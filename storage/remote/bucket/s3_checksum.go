@@ -39,7 +39,7 @@ func (c *checksums) digest(ctx context.Context, part *io.SectionReader) (d diges
 	if needsMD5 {
 		hashes = io.MultiWriter(crcHash, md5Hash)
 	}
-	body := pausingReader{ctx, rewound(part)} // lets the caller slow the upload down; see WithPause
+	body := pausingReader{ctx, rewound(part)}
 	_, err = copyAll(hashes, &sizeChecker{body: body, size: part.Size()})
 	if !refused {
 		d.crc = base64.StdEncoding.EncodeToString(crcHash.Sum(nil))
@@ -72,7 +72,7 @@ func (c *checksums) check(sent digest, echoedCRC string, err error) (again bool,
 
 // noteRefusal reports whether an error means that the store does not know CRC32C, and remembers that.
 func (c *checksums) noteRefusal(err error) bool {
-	r, ok := errors.AsType[*refusal](err) // an error response of the store
+	r, ok := errors.AsType[*refusal](err)
 	if !ok {
 		return false
 	}

@@ -16,7 +16,7 @@ const abortTimeout = 2 * time.Second
 
 // multipart is the upload of one object in several parts.
 type multipart struct {
-	*s3     // its method call runs one call of the API, with fresh credentials and a timeout
+	*s3
 	key, id string
 	parts   []minio.CompletePart
 	creates atomic.Int32 // how often the request that creates the upload was sent

@@ -21,7 +21,7 @@ const (
 	attempts         = 3        // how often each request is tried; callers try again later
 )
 
-// openS3 returns a bucket of an S3 store, which it accesses with the library minio-go.
+// openS3 returns a bucket of an S3 store.
 func openS3(settings remoteconfig.S3, env Env) (Bucket, error) {
 	settings.PartBytes = cmp.Or(settings.PartBytes, defaultPartBytes)
 	b := &s3{settings: settings}
@@ -61,7 +61,6 @@ func (b *s3) connect(endpoint *url.URL, region string) (err error) {
 	dualstack := strings.Contains(host, ".dualstack.") || envIsTrue("AWS_USE_DUALSTACK_ENDPOINT")
 	// With TLS or within this host, uploads are not damaged in transit, so the store need not confirm their checksums.
 	b.checksums.safePath = secure || endpoint.Hostname() == "localhost" || net.ParseIP(endpoint.Hostname()).IsLoopback()
-	// watchedTransport ends requests that make no progress, and checkedTransport refuses malformed responses.
 	watched := &watchedTransport{next: b.transport, attemptTimeout: b.settings.AttemptTimeout}
 	var transport http.RoundTripper = checkedTransport{watched}
 	if choosesHost(endpoint) {
@@ -71,7 +70,7 @@ func (b *s3) connect(endpoint *url.URL, region string) (err error) {
 		if err := checkRegion(region); err != nil {
 			return err
 		}
-		if isDirectoryBucket(b.settings.Bucket) { // such a bucket (S3 Express) has an endpoint of its own
+		if isDirectoryBucket(b.settings.Bucket) { // such a bucket has an endpoint of its own
 			host, err = b.directoryEndpoint(region)
 			if err != nil {
 				return err

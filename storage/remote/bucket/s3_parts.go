@@ -29,7 +29,7 @@ func split(body io.Reader, size, partBytes int64) nextPart {
 	if size >= 0 {
 		partBytes = min(partBytes, size)
 	}
-	checked := &sizeChecker{body: body, size: size} // fails if the body has another size than announced
+	checked := &sizeChecker{body: body, size: size}
 	return splitStream(checked, int(partBytes))
 }
 

@@ -9,7 +9,6 @@ import (
 
 // This file uploads objects to S3: a small one with a single request, and a large one as a multipart upload. Each request has a
 // CRC32C of its body, or an MD5 if the store does not support that. The costlier SHA-256 of the body is therefore disabled.
-// s3.call runs one call of the API with fresh credentials and a timeout.
 
 func (b *s3) Put(ctx context.Context, key string, body io.Reader, size int64) error {
 	next := split(body, size, b.settings.PartBytes)
@@ -31,7 +30,7 @@ func (b *s3) sendChecked(
 	ctx context.Context, part *io.SectionReader, send func(context.Context, io.Reader, digest) (string, error),
 ) error {
 	for attempt := 1; ; attempt++ {
-		if err := waitForLimiter(ctx, part.Size()); err != nil { // ctx may carry a limit on the bytes per second
+		if err := waitForLimiter(ctx, part.Size()); err != nil {
 			return err
 		}
 		sums, err := b.checksums.digest(ctx, part)
@@ -41,7 +40,7 @@ func (b *s3) sendChecked(
 		var storeCRC string
 		err = b.call(ctx, func(ctx context.Context) (err error) {
 			body := rewound(part)
-			storeCRC, err = send(withSection(ctx, body), body, sums) // withSection lets the connection use sendfile(2)
+			storeCRC, err = send(withSection(ctx, body), body, sums)
 			return err
 		})
 		again, err := b.checksums.check(sums, storeCRC, err)

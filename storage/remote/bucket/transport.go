@@ -39,7 +39,7 @@ func newTransport(env Env) (*http.Transport, error) {
 			if err != nil {
 				return nil, err
 			}
-			return &bulkConn{Conn: conn}, nil // sends the bodies of uploads with sendfile, or in large writes
+			return &bulkConn{Conn: conn}, nil
 		},
 		TLSClientConfig:        &tls.Config{RootCAs: roots},
 		TLSHandshakeTimeout:    connectTimeout,

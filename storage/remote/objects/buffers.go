@@ -16,7 +16,7 @@ type chunkBuffers struct {
 func (c *chunkIndex) bufferBytes() int64 {
 	size := c.originalSize(0) // no chunk is larger than the first one
 	switch {
-	case c.plain(): // neither compressed nor encrypted
+	case c.plain():
 		return 0
 	case c.compressed:
 		return maxStoredBytes(size) + size + zstdSlack // the decompressor is faster with a few spare bytes

@@ -48,8 +48,8 @@ func Cause(err error) string {
 type Store struct {
 	bucket   bucket.Bucket
 	settings remoteconfig.Objects
-	keyPairs keyPairs        // for encryption
-	limiter  *bucket.Limiter // limits the rate of uploads
+	keyPairs keyPairs
+	limiter  *bucket.Limiter
 	zstd     zstdPool
 }
 
@@ -86,7 +86,7 @@ func (s *Store) damaged(key string, cause error) error {
 
 // Delete removes the objects of a segment. Unless the segment's state is CopyFinished, Delete also aborts its unfinished uploads.
 func (s *Store) Delete(ctx context.Context, segment *remote.Segment) error {
-	stem, err := s.stem(segment) // the part of the key that the three objects share
+	stem, err := s.stem(segment)
 	if err != nil {
 		return err
 	}

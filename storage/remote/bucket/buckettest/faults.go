@@ -16,7 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// Server imitates S3 for tests. serveKind handles a request normally, with the library gofakes3. This file adds failures.
+// This file adds failures to what serveKind does.
 
 // Fault is a way in which the server fails. No fault changes a stored object.
 type Fault string

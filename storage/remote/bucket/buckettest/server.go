@@ -32,14 +32,14 @@ const (
 // direct access to its objects. The faults are in faults.go.
 type Server struct {
 	backend  *s3mem.Backend
-	fake     http.Handler // gofakes3
+	fake     http.Handler
 	archived sync.Map     // the set of the keys of archived objects
 	delay    atomic.Int64 // a time.Duration by which requests are delayed
 	requests atomic.Int64
 
 	mu       sync.Mutex
 	endpoint string
-	kind     Kind                      // which kind of store it imitates
+	kind     Kind
 	choose   func(*http.Request) Fault // decides how a request fails; may be nil
 	changed  chan struct{}             // closed when choose is replaced
 }
