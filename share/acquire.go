@@ -10,15 +10,13 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// This file acquires records for a fetch from one share-partition (the type partition): the delivery state of one group in one
-// partition. An attempt has three stages:
+// This file acquires records for a fetch from one share-partition. An attempt has three stages:
 //
 //  1. beginAcquire asks the share-partition's state machine which offsets are available. The answer is a "lookup".
 //  2. p.reader reads what the log has at these offsets: records to deliver, expired records, or gaps.
 //  3. endAcquire passes that to the state machine, which locks the records for the member.
 //
-// To deliver records, the leader needs a "lease": the share coordinator's recent confirmation that it still leads. If the lease has
-// expired, beginAcquire requests a renewal, and returns no offsets.
+// If the lease has expired, beginAcquire requests a renewal, and returns no offsets.
 
 // recordFilter says which of the available records a fetch accepts.
 type recordFilter int8
@@ -29,8 +27,7 @@ const (
 	// skipLastDeliveries leaves out the records that have only one delivery left. Such a record may crash its consumer, so it is
 	// sent alone.
 	skipLastDeliveries
-	// onlyExtraDelivery takes a single record that gets one delivery beyond the limit. A record gets that chance if its last delivery
-	// has failed while the member also held other records, which may have been the cause.
+	// onlyExtraDelivery takes a single record for its extra delivery.
 	onlyExtraDelivery
 )
 
@@ -60,7 +57,6 @@ type acquisition struct {
 	needsStep bool // the share-partition has changed, so partition.step must start the work that is now due
 }
 
-// acquire acquires records for a session, and puts them into got.
 func (p *partition) acquire(s *session, limits *acquireLimits, got *acquisition) {
 	got.PartitionID = p.id()
 	p.acquiring.Lock()
@@ -105,7 +101,7 @@ func (p *partition) acquireOnce(s *session, limits *acquireLimits, got *acquisit
 	got.withheld = got.withheld || lookup.Withheld
 	got.renewsLease = got.renewsLease || lookup.RenewsLease
 	switch {
-	case lookup.NeedsKeys: // a group that keeps the order of each key must read the keys of new records before it can choose
+	case lookup.NeedsKeys:
 		if err := p.addKeys(&lookup, rules); err != nil {
 			return false, err
 		}
@@ -129,9 +125,9 @@ func (p *partition) readAndLock(
 		return false, err
 	}
 	selected, batches, err := p.reader.read(log, lookup, limits, rules)
-	found := &selected.Found               // what the log has at the offsets that were read
-	madeProgress := len(found.Ranges) > 0  // also true if there were only gaps or expired records
-	hasRecords := selected.recordCount > 0 // there are records to deliver
+	found := &selected.Found
+	madeProgress := len(found.Ranges) > 0 // also true if there were only gaps or expired records
+	hasRecords := selected.recordCount > 0
 	if madeProgress && errors.Is(err, replica.ErrNotLoaded) {
 		// The read has found some offsets, and has then stopped at records that must still be downloaded from tiered storage. Use
 		// the found offsets now. They may come from an earlier download, which may soon be dropped from memory.
@@ -143,8 +139,8 @@ func (p *partition) readAndLock(
 		}
 		return false, err
 	}
-	// The read may have found records that cannot be delivered, such as expired ones. In a group that keeps the order of each key,
-	// findSuccessors adds the later records of their keys that cannot be delivered either, so that they are all finished at once.
+	// The read may have found records that cannot be delivered, such as expired ones. In an ordered queue, findSuccessors adds
+	// their successors that cannot be delivered either, so that they are all finished at once.
 	p.findSuccessors(log, lookup, found, rules)
 
 	got.Deliveries = p.endAcquire(s, lookup, found)

@@ -18,7 +18,6 @@ type batch struct {
 	oneTimestamp  bool // all its records have maxTimestamp
 }
 
-// endPos returns the position after the batch.
 func (b *batch) endPos() int { return b.pos + b.size }
 
 // offsets returns the number of offsets, with or without a record.

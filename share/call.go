@@ -53,7 +53,6 @@ func (m *Manager) Handle(req *Request) *Call {
 	return c
 }
 
-// refuse makes err the response to the whole request.
 func (c *Call) refuse(m *Manager, req *Request, err error) {
 	c.response.Err = err
 	if errors.Is(err, kerr.ShareSessionLimitReached) {
@@ -88,11 +87,11 @@ func (c *Call) applyRequest(s *session, req *Request) (work followUp, err error)
 	c.response.LockDuration = rules.LockDuration
 	rights := rights{mayRead: req.MayRead}
 	work.prefetch = s.newPrefetch(rules)
-	// A member that closes its session may give back unprocessed records, whose deliveries then do not count. Otherwise this is nil.
+	// cleanStop is nil unless the member closes its session and gives records back.
 	cleanStop := s.newCleanStop(req, rules)
 	work.acknowledged = c.acknowledge(s, req, &rights, work.prefetch, cleanStop)
 	if len(work.acknowledged) > 0 {
-		s.exclusive.acknowledged() // tells the search for records that crash members (exclusive.go) that this member works
+		s.exclusive.acknowledged() // tells the member's state machine that this member works
 	}
 	if closes {
 		s.cleanStop = cleanStop
@@ -120,7 +119,6 @@ func (c *Call) applyRequest(s *session, req *Request) (work followUp, err error)
 	return work, nil
 }
 
-// run does the work. The caller has released the session's lock.
 func (work *followUp) run(m *Manager) {
 	work.closed.cleanUp()
 	if work.replacedFetch != nil {
@@ -145,9 +143,8 @@ func (c *Call) firstAttempt() {
 	f := &c.fetch
 	hasNoTimeToWait := f.limits.MaxWait <= 0
 	isOver := f.attempt(hasNoTimeToWait)
-	// To deliver records, a leader needs a lease: the share coordinator's recent confirmation of the leadership. A fetch that has started
-	// to renew a lease waits for that, even beyond MaxWait, unless it already has something to send. Without this wait, a member that
-	// fetches rarely would always find the lease expired, and never get a record.
+	// A fetch that has started to renew a lease waits for that, even beyond MaxWait, unless it already has something to send. Without
+	// this wait, a member that fetches rarely would always find the lease expired, and never get a record.
 	hasSomethingToSend := f.mustRespond
 	awaitsLease := f.renewsLease && !hasSomethingToSend
 	if awaitsLease {

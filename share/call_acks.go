@@ -8,12 +8,10 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// This file passes the acknowledgements of a ShareFetch or ShareAcknowledge request (a Call) to their share-partitions.
-
 // acknowledge applies the acknowledgements of a request in memory, and returns the share-partitions that have got some. The caller
 // holds the session's lock. After releasing it, the caller starts their writes with partition.step.
 //
-// prefetch is nil unless the group has settings for jobs. cleanStop is nil unless the member stops, and gives back unprocessed records.
+// prefetch is nil unless the group is a job queue. cleanStop is nil unless the member stops, and gives back unprocessed records.
 func (c *Call) acknowledge(s *session, req *Request, rights *rights, prefetch *prefetch, cleanStop *cleanStop) (changed []*partition) {
 	for i := range req.Partitions {
 		q := &req.Partitions[i]
@@ -28,7 +26,7 @@ func (c *Call) acknowledge(s *session, req *Request, rights *rights, prefetch *p
 		p, err := s.ackTarget(q, req.Renew, rights)
 		acks := q.Acks
 		if p != nil && cleanStop != nil {
-			acks = cleanStop.filterAcks(p, acks) // drops the releases of records that the application may never have seen
+			acks = cleanStop.filterAcks(p, acks)
 		}
 		if p != nil && len(acks) > 0 {
 			if prefetch != nil {

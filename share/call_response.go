@@ -6,8 +6,6 @@ import (
 	"slices"
 )
 
-// This file builds the response to a ShareFetch or ShareAcknowledge request (a Call).
-
 // Response returns the response if the call does not have to wait. Then the call is over.
 func (c *Call) Response() (resp Response, ok bool) {
 	isStoringAcks := c.unfinished.Load() > 1 // it counts 1 for the call itself, and 1 for each partition with unstored acknowledgements
@@ -26,7 +24,7 @@ func (c *Call) collect() Response {
 	c.fetch.results = nil
 	c.fetch.parts = nil
 	c.fetch.firstDeliveries = nil
-	if f := &c.fetch; f.prefetch != nil { // the group has settings for long jobs
+	if f := &c.fetch; f.prefetch != nil {
 		// Note the time of this response. Some clients fetch from one broker at a time. A long gap until their next fetch shows that
 		// they get records elsewhere, and should not be kept waiting here.
 		f.prefetch.roundRobin.end(f.session.manager.now())

@@ -13,12 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/member"
 )
 
-// A claim asks all other brokers to give a member of a share group no records. Once the member holds none, this broker can give it
-// one suspect record. If the member then crashes, that record is the cause.
-//
 // This file sends claims, and foreign_claims.go receives them. The member's state machine, s.exclusive.machine, decides when a claim ends.
 
-// startRepeating runs repeatClaim in a goroutine.
 func (s *session) startRepeating(ctx context.Context, id member.ClaimID) {
 	s.manager.spawn(func() { s.repeatClaim(ctx, id) })
 }
@@ -50,7 +46,7 @@ func (s *session) repeatClaim(ctx context.Context, id member.ClaimID) {
 
 // reviewClaim lets the state machine decide whether a claim goes on.
 func (s *session) reviewClaim(id member.ClaimID) (goesOn bool) {
-	p, _ := s.findNeed(s.fetched()) // a share-partition that still has a suspect record for this member
+	p, _ := s.findNeed(s.fetched()) // a share-partition that still needs an exclusive delivery to this member
 	facts := member.Facts{
 		Needed:       p != nil,
 		HoldsRecords: s.held() > 0,
@@ -86,7 +82,6 @@ func (m *Manager) sendClaim(group string, c sharestatus.Claim) sharestatus.Claim
 	return all
 }
 
-// otherBrokers returns the live brokers, without this one.
 func (m *Manager) otherBrokers() (ids []int32) {
 	for _, b := range m.cfg.View.Snapshot().Brokers() {
 		if b.ID != m.cfg.BrokerID {
@@ -96,7 +91,6 @@ func (m *Manager) otherBrokers() (ids []int32) {
 	return ids
 }
 
-// hasPeers reports whether the cluster has other live brokers.
 func (m *Manager) hasPeers() bool { return len(m.otherBrokers()) > 0 }
 
 const (

@@ -2,11 +2,6 @@ package share
 
 import "strings"
 
-// The members of a share group acquire records from the leaders of partitions, in a share session with each leader. A record
-// stays locked for its member until the member acknowledges or releases it, or the lock expires. Each acquisition counts as a
-// delivery, and a record has a limited number of those. A "job queue" is a share group with Gracchus's settings for long-running
-// work. Its records are "jobs", and its members "workers".
-
 // clientTraits says how a client library behaves, where the broker has to treat libraries differently. No other code of
 // this package looks at a client's name. The zero value describes an unknown library.
 type clientTraits struct {
@@ -52,7 +47,6 @@ func isLibrdkafka(software string) bool {
 	return strings.Contains(software, "rdkafka") || strings.HasPrefix(software, "confluent-kafka")
 }
 
-// traitsOf returns the traits of the library with this software name.
 func traitsOf(software string) clientTraits {
 	for _, client := range knownClients {
 		if client.matches(software) {

@@ -7,9 +7,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// An ordered queue is a share group that delivers the records of each key one at a time. Compaction can remove a record from
-// the log while it is in flight or waits for a retry. A fetch would notice that only when the wait is over, and until then the
-// removed record would block the later records of its key. This file finds such records earlier.
+// Compaction can remove a record from the log while it is in flight or waits for a retry. A fetch would notice that only when
+// the wait is over, and until then the removed record would block the later records of its key. This file finds such records
+// earlier.
 
 // compactionCheck says how far a share-partition has followed the compaction of its log.
 type compactionCheck struct {
@@ -54,7 +54,7 @@ func (p *partition) unblockKeys(log *commitlog.Log, r Range) (next int64, err er
 	rules := *groupRules
 	rules.MessageTTL = 0
 	var removed []Range
-	// eachRun splits the offsets into "runs": consecutive offsets that all have a record to deliver, or that all have none (Skip).
+	// A run with Skip has no record to deliver.
 	err = p.reader.eachRun(log, &blocking, &rules, func(run queue.LogRange) bool {
 		if run.Skip {
 			removed = append(removed, run.Range)

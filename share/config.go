@@ -29,8 +29,7 @@ type Config struct {
 	GroupsWith func(func(*groupconfig.Queue) bool) []string
 	// DescribeGroups asks the coordinators of groups: [GroupClient.Describe].
 	DescribeGroups func(ctx context.Context, groups []string) (map[string]sharestatus.Group, error)
-	// SendClaim asks brokers to give a member no records for a while, and returns the result of each: [GroupClient.Claim]. This broker
-	// can then give the member one suspect record alone, and so find out whether that record makes members fail.
+	// SendClaim sends a claim to brokers, and returns the result of each: [GroupClient.Claim].
 	SendClaim func(ctx context.Context, brokers []int32, group string, c sharestatus.Claim) map[int32]configreport.Result[sharestatus.Claimed]
 	// LargeStates reports whether all brokers can store the states of share-partitions with very many unfinished records
 	// (the feature queue.version). Optional; nil means true.

@@ -11,8 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// This file builds a dead letter: a record in another topic that stands for a record on which a share group has given up. Its headers
-// say where that record is, and why it failed.
+// This file builds a dead letter. Its headers say where its record is, and why it failed.
 //
 // A group can read a dead letter topic, and so make dead letters from dead letters. Two headers serve to end loops of such groups:
 // "path" lists the topics that the record has passed, and "hops" counts the earlier dead letters in the chain.
@@ -26,7 +25,7 @@ type deadLetter struct {
 	queue.DeadLetter
 	hops        int           // 0 unless the record is a dead letter itself
 	recordPath  string        // the topics that the record has passed, up to the one that it is in now; see pathOf
-	content     record.Record // empty if the record is not copied, or if batch has it
+	content     record.Record // empty if the dead letter omits the record's content, or if batch has it
 	batch       record.Batch  // the complete dead letter, if the record is large
 	note        string        // the sentence that says why the content is missing
 	undecodable error         // why the record's batch cannot be decoded
@@ -50,7 +49,6 @@ type origin struct {
 	copyRecord bool   // the dead letter gets the record's key, value and headers
 }
 
-// causeText says why a record is a dead letter.
 func causeText(cause state.Cause) string {
 	switch cause {
 	case state.Rejected:

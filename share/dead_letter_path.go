@@ -8,8 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
-// When a share group gives a record up, the broker writes a copy, the dead letter, to the group's dead letter topic. Another group
-// can read that topic and give the copy up in turn. Each such further copy is a "hop". This file keeps hops from forming a loop.
+// A group can read a dead letter topic, and give a dead letter up in turn. Each such further dead letter is a "hop". This file
+// keeps hops from forming a loop.
 //
 // Only a dead letter that is made by a hop gets a path header. If a record goes from the topic jobs to dead1 and then to dead2, the
 // dead letter in dead1 has no path, and the one in dead2 has "dead1,dead2". A path ends with the topic that its dead letter is in.

@@ -13,8 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// This file reads the records on which a share group has given up, in order to build their dead letters. It reads them in rounds,
-// which limits the memory.
+// This file reads records in order to build their dead letters. It reads them in rounds, which limits the memory.
 
 // readDeadLetters builds one round of dead letters. It reads the records that the list due names, in order, and stops
 // early at about roundBytes. A record that is gone or cannot be decoded still gets a dead letter, which says so.
@@ -68,7 +67,6 @@ type deadLetterRead struct {
 
 func (d *deadLetterRead) wantsMore() bool { return d.done < len(d.letters) && d.size < roundBytes }
 
-// next returns the first dead letter that is not complete.
 func (d *deadLetterRead) next() *deadLetter { return &d.letters[d.done] }
 
 // fillFrom completes the dead letters whose offsets are in the first batch of data.
@@ -108,7 +106,7 @@ func (d *deadLetterRead) fillRecord(offset int64, r *record.Record, codec record
 		d.done++
 	}
 	if d.done == len(d.letters) || d.next().Offset != offset {
-		return nil // this record needs no dead letter
+		return nil
 	}
 	size, err := d.next().fill(r, codec, d.origin)
 	d.size += size

@@ -14,8 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// This file has one round of a deadLetterWriter. The round reads some records on which a share group has given up, and writes a dead
-// letter for each to the group's dead letter topic. It then archives the records: the group is done with them.
+// This file has one round of a deadLetterWriter. The round reads some records, writes their dead letters, and then archives the
+// records.
 
 // writeRound reads the records of the due dead letters, up to roundBytes, and writes the dead letters for those.
 func (w *deadLetterWriter) writeRound(ctx context.Context, due []queue.DeadLetter) error {

@@ -11,8 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// When a share group gives up on a record, the broker writes a "dead letter" for it to the group's dead letter topic. This file
-// decides which dead letters are written next, and when failed ones are retried. dead_letter_round.go does the writing.
+// This file decides which dead letters are written next, and when failed ones are retried. dead_letter_round.go does the
+// writing.
 
 const (
 	// Dead letters are written in rounds. A round ends after lettersPerRound of them, or once their size reaches roundBytes.
@@ -34,10 +34,10 @@ type deadLetterQueue interface {
 // deadLetterWriter writes the dead letters of a share-partition in rounds, until none is left. It retries after each
 // failure. It runs in a goroutine of its own.
 type deadLetterWriter struct {
-	*source                 // the share-partition's names, its settings and its log
-	queue   deadLetterQueue // the share-partition whose records have failed
-	slots   *budget.Slots   // limits how many share-partitions of the broker hold dead letters in memory
-	checked *checkedTopic   // when the dead letter topic was last found to be valid
+	*source // the share-partition's names, its settings and its log
+	queue   deadLetterQueue
+	slots   *budget.Slots // limits how many share-partitions of the broker hold dead letters in memory
+	checked *checkedTopic // when the dead letter topic was last found to be valid
 
 	// The share-partition's state may be reloaded during a round. generation identifies the state from which this round has taken
 	// its records.
@@ -90,7 +90,6 @@ func (w *deadLetterWriter) run(ctx context.Context) {
 	}
 }
 
-// forgetStaleRefusals removes the records that are no longer due from w.refused.
 func (w *deadLetterWriter) forgetStaleRefusals(due []queue.DeadLetter) {
 	stillDue := map[int64]int{}
 	for _, l := range due {

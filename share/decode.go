@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/batchcache"
 )
 
-// This file decodes record batches for a share group (a "queue"), which needs single records to read their keys and timestamps
-// or to send only some of them. A batchScanner walks through the batches of the log, and the decoder decodes its current batch.
+// This file decodes record batches. A queue needs single records to read their keys and timestamps, or to send only some of
+// them.
 
 // batchCache holds the decoded batches of all share-partitions of a broker. A *source identifies one share-partition.
 type batchCache = batchcache.Cache[*source]

@@ -8,19 +8,16 @@ import (
 // This file passes events to the state machine of a share-partition: its life cycle, appends, waiting fetches, responses of
 // the share coordinator, and dead letters. The files events_*.go have the events about records. Package machine documents each
 // event. Most methods here take the lock, pass their event, and carry out the effects when they unlock.
-//
-// p.input() gives the state machine the current time, settings and log offsets. A Call is a ShareFetch request in progress.
-// A requestToken matches a response of the share coordinator with its request.
 
 // Changed implements replica.Watcher: the replica calls it when the partition may have changed. Changed must not block, so it
 // returns any further work as a function for the replica to call afterwards. nil means that there is none.
 func (p *partition) Changed(uint32, bool) func() {
 	// The change may be the end of a download from tiered storage, so the next read may succeed.
 	p.downloadWait.partitionChanged()
-	if _, err := p.leadership.Log(); err != nil { // this broker no longer leads the partition
+	if _, err := p.leadership.Log(); err != nil {
 		return p.checkLeadership
 	}
-	if p.awaited.Load() { // fetches wait for records
+	if p.awaited.Load() {
 		return p.wakeFunc // p.wake, stored to save an allocation
 	}
 	return nil
@@ -79,7 +76,6 @@ func (p *partition) attach() (ok bool) {
 	return p.machine.Attach(p.input())
 }
 
-// detach removes a session.
 func (p *partition) detach() {
 	p.mu.Lock()
 	defer p.unlockAndRunEffects()
@@ -100,14 +96,12 @@ func (p *partition) validateState() {
 	p.machine.Validate(p.input())
 }
 
-// step starts the work that is due, such as a write of the changes.
 func (p *partition) step() {
 	p.mu.Lock()
 	defer p.unlockAndRunEffects()
 	p.machine.Step(p.input())
 }
 
-// reload drops the state, and loads it again from the share coordinator.
 func (p *partition) reload() {
 	p.mu.Lock()
 	defer p.unlockAndRunEffects()
@@ -120,7 +114,6 @@ func (p *partition) close(err error) {
 	p.machine.Close(err)
 }
 
-// tick is called by the share-partition's timer.
 func (p *partition) tick() {
 	p.mu.Lock()
 	defer p.unlockAndRunEffects()
@@ -143,8 +136,7 @@ func (p *partition) loadDone(token requestToken, result loaded, err error) {
 	p.machine.LoadDone(token, result.stored, result.leaderEpoch, err, p.input())
 }
 
-// checkDone takes the response to a check, which asks the share coordinator whether the loaded state is still valid.
-// full means that the share coordinator has no room for a larger state.
+// checkDone takes the response to a check. full means that the share coordinator has no room for a larger state.
 func (p *partition) checkDone(token requestToken, full bool, err error) {
 	p.mu.Lock()
 	defer p.unlockAndRunEffects()

@@ -6,8 +6,7 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// This file reads and changes the acquisition locks that one share session (a queue.Holder) has in a share-partition. Each method
-// locks p.mu, and calls the share-partition's state machine. unlockAndRunEffects then does what the state machine has asked for.
+// This file has the events about the acquisition locks that one session (a queue.Holder) has in a share-partition.
 
 // acknowledge applies acks in memory. If they must also be stored, the state machine keeps pending, and completes it after the
 // write. The response to the client waits until then. acknowledge does not start that write: the caller does, with p.step.
@@ -35,7 +34,6 @@ func (p *partition) sessionHoldsRecords(h queue.Holder) bool {
 	return holdsRecords
 }
 
-// sessionHoldsLastDelivery reports whether a session holds a record that is in the last delivery that the delivery limit allows.
 func (p *partition) sessionHoldsLastDelivery(h queue.Holder) bool {
 	p.mu.Lock()
 	defer p.unlockAndRunEffects()
@@ -43,14 +41,12 @@ func (p *partition) sessionHoldsLastDelivery(h queue.Holder) bool {
 	return holdsLastDelivery
 }
 
-// sessionHoldsFirstRecordOf reports whether a session still holds the record at d.First.
 func (p *partition) sessionHoldsFirstRecordOf(h queue.Holder, d Delivery) bool {
 	p.mu.Lock()
 	defer p.unlockAndRunEffects()
 	return p.machine.LocksOf(h).Holds(d)
 }
 
-// countHeld returns the number of records that a session has not acknowledged.
 func (p *partition) countHeld(h queue.Holder) int64 {
 	p.mu.Lock()
 	defer p.unlockAndRunEffects()

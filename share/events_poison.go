@@ -7,9 +7,6 @@ import (
 
 // When a member crashes or stops while it holds several records, one of them may be to blame: a poison record. This file
 // has the events of a share-partition that find such a record, and spare the others.
-//
-// Each method locks p.mu, and calls the share-partition's state machine. unlockAndRunEffects then does what the state machine has asked
-// for. A queue.Holder identifies the member's session.
 
 // withoutUnprocessed returns the acknowledgements of a closing session without the releases of unprocessed records. These records
 // stay locked, so that giveBack can undo their deliveries.
@@ -44,8 +41,7 @@ func (p *partition) clearAbandoned(h queue.Holder) {
 	p.machine.LocksOf(h).SetFirstAbandoned(false)
 }
 
-// exclusiveNeed returns why the share-partition needs an exclusive delivery, or the zero value. An exclusive delivery gives one
-// record to a member that holds no other record. If that member then fails, no other record can be the cause.
+// exclusiveNeed returns why the share-partition needs an exclusive delivery, or the zero value.
 func (p *partition) exclusiveNeed() member.Need {
 	p.mu.Lock()
 	defer p.unlockAndRunEffects()

@@ -5,9 +5,7 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// This file passes the events about records to p.machine, the state machine of a share-partition. Each method locks p.mu, and calls
-// the state machine, mostly with p.input(): the time, the group's settings ("rules") and the offsets of the log. At the end,
-// unlockAndRunEffects does what the state machine has asked for, such as a write to the share coordinator.
+// This file passes the events about records to the state machine of a share-partition.
 //
 // The log is never read while p.mu is held. Work with the log therefore takes a pair of events. The method beginX returns a
 // machine.Lookup with the offsets to look up. The caller reads the log, and passes what it has found to endX.
@@ -46,8 +44,8 @@ func (p *partition) nextFetchRange() (r Range, ok bool, err error) {
 	return Range{First: first, Last: in.LogEnd - 1}, ok, err
 }
 
-// beginKeyRead returns the offsets whose keys the caller should read, for a group that delivers the records of each key in order.
-// The parameter ahead is the number of undelivered records whose keys should be known in advance.
+// beginKeyRead returns the offsets whose keys the caller should read in an ordered queue. The parameter ahead is the number of
+// undelivered records whose keys should be known in advance.
 func (p *partition) beginKeyRead(ahead int64) (machine.Lookup, *queue.Rules) {
 	p.mu.Lock()
 	defer p.unlockAndRunEffects()
@@ -62,16 +60,15 @@ func (p *partition) endKeyRead(lookup *machine.Lookup, runs []queue.KeyRun) {
 	p.machine.AddKeys(lookup, runs, p.input())
 }
 
-// successorOffsets returns the offsets of the later records that have the same keys as the expired or removed records in found.
-// It serves groups with an order by key. These later records may have expired or been removed too. The caller looks them up before it
-// calls endAcquire or endTTLCheck, so that one event can finish them all.
+// successorOffsets returns the offsets of the successors of the expired or removed records in found. These may have expired or been
+// removed too. The caller looks them up before it calls endAcquire or endTTLCheck, so that one event can finish them all.
 func (p *partition) successorOffsets(lookup *machine.Lookup, found []queue.LogRange) []Range {
 	p.mu.Lock()
 	defer p.unlockAndRunEffects()
 	return p.machine.Successors(lookup, found, p.input())
 }
 
-// beginTTLCheck returns the offsets of the records that would be the first to exceed the group's time to live (TTL).
+// beginTTLCheck returns the offsets of the records that would be the first to exceed the group's TTL.
 func (p *partition) beginTTLCheck() (machine.Lookup, *queue.Rules) {
 	p.mu.Lock()
 	defer p.unlockAndRunEffects()
@@ -86,8 +83,8 @@ func (p *partition) endTTLCheck(lookup *machine.Lookup, found *machine.Found) {
 	p.machine.ExpireRecords(lookup, *found, p.input())
 }
 
-// beginCompactionCheck returns the offsets in r whose records block later ones: each is the first unfinished record of its key. The
-// caller checks whether compaction has removed them. One call might examine only the beginning of r. next says where to continue.
+// beginCompactionCheck returns the offsets in r whose records block later ones. The caller checks whether compaction has removed
+// them. One call might examine only the beginning of r. next says where to continue.
 func (p *partition) beginCompactionCheck(r Range) (lookup machine.Lookup, next int64, rules *queue.Rules) {
 	p.mu.Lock()
 	defer p.unlockAndRunEffects()

@@ -6,16 +6,8 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/member"
 )
 
-// This file carries out exclusive deliveries: a member gets one record while it holds no other record on any broker.
-// If the member then crashes, that record is the cause. For such a delivery, this broker "claims" the member, which makes
-// all brokers hold back other records. There are two reasons for an exclusive delivery, the fields of member.Need:
-//
-//   - Extra: a record has reached the delivery limit, but another record of the same member may be to blame. It gets one more delivery.
-//   - Abandoned: a member has stopped without finishing its very first record. To test whether that record makes workers stop, the
-//     next member that joins gets a single record before any other.
-//
-// The state machine in package member makes the decisions. This file gathers the facts that each decision needs, and acquires the
-// record. claim_sender.go sends the claim to the other brokers.
+// The state machine in package member decides on exclusive deliveries. This file gathers the facts that each decision needs, and
+// acquires the record. claim_sender.go sends the claim to the other brokers.
 
 // acquireUnlessClaimed runs one attempt of a fetch to acquire records. A fetch that waits makes several attempts. A member without a
 // claim gets records as usual. A claimed member gets at most the one record of the claim. If records are held back from the member,
@@ -70,7 +62,7 @@ func (f *fetch) claimIfNeeded() (hasClaim bool) {
 	state, id := s.exclusive.machine.CurrentClaim()
 	s.exclusive.unlock()
 	if started {
-		s.startRepeating(ctx, id) // sends the claim to the other brokers, until it ends
+		s.startRepeating(ctx, id)
 	}
 	return state != member.Unclaimed
 }
@@ -142,7 +134,7 @@ func (f *fetch) acquireExclusive(p *partition, need member.Need, id member.Claim
 		return
 	}
 	if f.prefetch != nil {
-		f.prefetch.pace.Delivered(f.records, s.manager.now()) // updates the member's statistics
+		f.prefetch.pace.Delivered(f.records, s.manager.now())
 	}
 	f.recordDeliveries(need)
 	s.exclusive.lock()

@@ -7,12 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/member"
 )
 
-// A delivery is exclusive if the member holds no other record on any broker. If the member then crashes, that record is the cause. A
-// broker prepares such a delivery with a claim, which asks all brokers to hold back other records (exclusive.go).
-//
-// A record is "abandoned" if it was the first that a member got, and the member stopped without finishing it. The record may be the
-// cause, so its share-partition wants the next new member to begin with an exclusive delivery.
-//
 // This file keeps the member's state machine informed of its fetches, acknowledgements and deliveries.
 
 // exclusiveState is the state machine that decides on the exclusive deliveries to a session's member, with its lock.
@@ -53,7 +47,6 @@ func (es *exclusiveState) acknowledged() {
 	es.machine.Acknowledged()
 }
 
-// partitionDelivery is a range of acquired records, with its share-partition.
 type partitionDelivery = member.PartitionDelivery[*partition]
 
 // recordDeliveries passes the records of an attempt to the member's state machine, and carries out the effects. need is
@@ -65,7 +58,7 @@ func (f *fetch) recordDeliveries(need member.Need) {
 	s := f.session
 	// firstDeliveries has the first acquired range of each share-partition.
 	response := member.Response[*partition]{Deliveries: f.firstDeliveries, Need: need}
-	// A "sole record" is at its delivery limit, and is all that the member holds. It counts as exclusive until the member gets more.
+	// A sole record counts as exclusive until the member gets more.
 	if f.gotSoleRecord() {
 		response.SoleRecordIn = f.firstDeliveries[0].Partition
 	}

@@ -9,8 +9,6 @@ const maxOpenFiles = 64
 
 // fetch acquires the records for a ShareFetch request. Its Call runs prepare once, and then attempt until the fetch is over. Between
 // two attempts, the fetch waits (fetch_wait.go). One goroutine at a time uses it.
-//
-// A "job queue" is a share group with settings for long jobs, such as a prefetch: a limit on the records that a member holds.
 type fetch struct {
 	call     *Call
 	session  *session // nil unless wantsRecords
@@ -29,7 +27,7 @@ type fetch struct {
 
 	// These fields steer the wait.
 	withheld     bool // the latest attempt has left out records, such as one that must be sent alone; the wait is then short
-	renewsLease  bool // the share coordinator must first confirm that this broker still leads a partition
+	renewsLease  bool // a lease must be renewed first
 	isRegistered bool // register has been called
 }
 
@@ -93,7 +91,7 @@ func (f *fetch) attempt(isFinal bool) (isOver bool) {
 		return false
 	}
 	f.withheld = false
-	f.acquireUnlessClaimed() // calls acquireOrdinarily, unless the member is reserved for a single record (exclusive.go)
+	f.acquireUnlessClaimed() // calls acquireOrdinarily, unless the member is claimed
 	hasNoPartitions := len(f.parts) == 0 && len(f.results) == 0
 	return isFinal || f.mustRespond || hasNoPartitions
 }
@@ -110,8 +108,8 @@ func (f *fetch) acquireOrdinarily() {
 // acquireFrom acquires from share-partitions in their order, until the response is full. It reports whether one
 // of them was waiting for its coordinator.
 //
-// A record is in its "last delivery" if it was delivered at least twice before, and now reaches the group's delivery limit. It might
-// crash its consumer. So it is the only record of its response, and a member holds only one such record from each broker.
+// A record in its last delivery might crash its consumer, if it was delivered at least twice before. So it is the only record of its
+// response, and a member holds only one such record from each broker.
 func (f *fetch) acquireFrom(parts []*partition, limits *Limits) (awaitedCoordinator bool) {
 	holdsLastDelivery := f.session.holdsLastDelivery()
 	for _, p := range parts {

@@ -4,9 +4,6 @@ import (
 	"slices"
 )
 
-// This file has what is special about a fetch from a job queue, a share group with settings for jobs. Such a group can limit how many
-// records a member holds (the prefetch), and can prefer some of its topics to others.
-
 // applyPrefetch applies the settings of a job queue to a prepared fetch. The caller holds the session's lock.
 func (f *fetch) applyPrefetch(p *prefetch) {
 	f.prefetch = p

@@ -11,7 +11,6 @@ import (
 // have to wait until the member has acknowledged another one. Clients acknowledge only after they have got the response to this fetch.
 const withheldWait = 20 * time.Millisecond
 
-// remainingWait returns how long the fetch may still wait.
 func (f *fetch) remainingWait() time.Duration {
 	if !f.wantsRecords() {
 		// The request was refused, because the broker has too many sessions. Clients retry at once after that error, so delay it for
@@ -19,7 +18,7 @@ func (f *fetch) remainingWait() time.Duration {
 		return f.limits.MaxWait
 	}
 	left := f.limits.MaxWait - (f.session.manager.now() - f.began)
-	if f.prefetch != nil { // in a group for long jobs, a member that holds records must soon be able to acknowledge them
+	if f.prefetch != nil { // in a job queue, a member that holds records must soon be able to acknowledge them
 		left = min(left, f.prefetch.wait(f.session.manager.now()))
 	}
 	if f.withheld {
@@ -59,7 +58,6 @@ func (f *fetch) cannotTakeRecords() bool {
 	return f.withheld || (f.prefetch != nil && f.prefetch.atLimit)
 }
 
-// unregister undoes register.
 func (f *fetch) unregister() {
 	if !f.isRegistered {
 		return
@@ -85,7 +83,7 @@ func (f *fetch) enoughBytes() bool {
 // its argument "enough", a number large enough to end the wait. The fetch then reads the records, or reports the error.
 func (p *partition) bytesAhead(enough int64) int64 {
 	offsets, ok, err := p.nextFetchRange()
-	if err == nil && !ok { // no record is available
+	if err == nil && !ok {
 		return 0
 	}
 	log, logErr := p.leadership.Log()

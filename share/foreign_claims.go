@@ -10,12 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
-// In an "exclusive delivery", a member of a share group gets one record while it holds no other on any broker. If the member then
-// crashes, only that record is blamed. To arrange this, the delivering broker sends a "claim" to all other brokers, which asks them to
-// give the member no records. Each of them responds whether the member is "free", that is, holds no records from it.
-//
-// This file receives the claims of other brokers. claim_sender.go is the sending side.
-// Times are durations since a fixed moment, as Manager.now returns them.
+// This file receives the claims of other brokers. claim_sender.go is the sending side. A member is "free" here if it holds no records
+// from this broker.
 
 // claimLease is how long a claim holds unless its broker repeats it.
 const claimLease = 5 * time.Second
@@ -65,7 +61,6 @@ func (t *foreignClaims) usage() budget.Usage {
 	return t.shortages.Usage("share_claims", int64(t.limit), int64(len(t.leases)))
 }
 
-// isClaimed reports whether another broker has claimed a member.
 func (t *foreignClaims) isClaimed(key sessionKey, now time.Duration) bool {
 	if int64(now) >= t.allExpiredAt.Load() {
 		return false

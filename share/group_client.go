@@ -21,7 +21,7 @@ const describeTimeout = 2 * time.Second
 // GroupClient asks other brokers about share groups. It is safe for concurrent use.
 //
 // Kafka's protocol has no requests for these questions. Each is sent as a DescribeConfigs request for the group, with a special
-// setting name, and the answer is called a "report" (see package configreport).
+// setting name(package configreport).
 type GroupClient struct {
 	View   *cluster.View
 	Sender peer.Sender
@@ -56,8 +56,7 @@ func (c GroupClient) Describe(ctx context.Context, groups []string) (described m
 	return described, failure
 }
 
-// Claim sends a claim to brokers, and returns the result of each. A claim asks a broker to give one member of the group no records
-// for a few seconds. This broker can then give the member a single record. If the member crashes, only that record is to blame.
+// Claim sends a claim to brokers, and returns the result of each.
 func (c GroupClient) Claim(
 	ctx context.Context, brokers []int32, group string, claim sharestatus.Claim,
 ) map[int32]configreport.Result[sharestatus.Claimed] {

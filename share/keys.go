@@ -9,10 +9,9 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// A queue (a share group) with gracchus.order=key delivers the records of one key one after the other. Its state machine must
-// therefore know a record's key before the record is delivered. This file reads the keys from the log, and passes their hashes
-// to the state machine. The state machine asks for keys with a machine.Lookup: NeedsKeys is set, and KeysFrom is the
-// first offset whose key it lacks.
+// The state machine of an ordered queue must know a record's key before the record is delivered. This file reads the keys from
+// the log, and passes their hashes to the state machine. The state machine asks for keys with a machine.Lookup: NeedsKeys is
+// set, and KeysFrom is the first offset whose key it lacks.
 
 // The keys of one read must fit into memory. A read is allowed one key for every freeBytesPerKey bytes of free memory, but
 // always at least minKeys keys.
@@ -39,7 +38,7 @@ func (p *partition) addKeys(lookup *machine.Lookup, rules *queue.Rules) error {
 		}
 		return err
 	}
-	p.endKeyRead(lookup, k.runs) // passes the keys to the state machine
+	p.endKeyRead(lookup, k.runs)
 	return nil
 }
 

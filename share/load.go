@@ -13,9 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// This file loads the stored state of a share-partition, which is one partition as one share group consumes it. The share
-// coordinator keeps that state, and Store is the asynchronous client of the coordinator.
-// The type source has what a load needs: the share-partition's key, its settings, and this broker's leadership of the log.
+// This file loads the stored state of a share-partition from the share coordinator.
 
 // sameStateEpoch makes Store.Replace keep the state epoch. Only the group coordinator assigns new state epochs.
 const sameStateEpoch = -1
@@ -106,7 +104,6 @@ func (s *source) loadOnce(ctx context.Context, leaderEpoch int32) (stored state.
 	return stored, again, err
 }
 
-// readState asks the share coordinator for the stored state.
 func (s *source) readState(ctx context.Context, leaderEpoch int32) (state.State, error) {
 	var stored state.State // read it only after a success: if ctx has ended first, the callback may still set it
 	err := await(ctx, func(done func(error)) {

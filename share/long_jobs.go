@@ -8,7 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
-// This file lets a member keep its records during a long job. It applies to job queues: share groups with settings for jobs.
+// This file lets a member keep its records during a long job. It applies only to job queues.
 //
 // The client might send nothing to the leader during the job. The state of its connection then proves little: a healthy
 // client can close an idle connection, and the connection of a frozen worker stays open. But a healthy client sends

@@ -15,9 +15,6 @@ import (
 )
 
 // Manager has the share sessions and share-partitions of a broker. It is safe for concurrent use.
-//
-// To find out whether a record crashes its consumer, a broker delivers it to a member that holds nothing else. For that it "claims"
-// the member: it asks the other brokers to give the member no records meanwhile.
 type Manager struct {
 	cfg      Config
 	began    time.Time // the time of New; see the method now
@@ -25,9 +22,9 @@ type Manager struct {
 	sessions sessions
 	// refusedSessions counts the sessions that were refused because of MaxSessions.
 	refusedSessions budget.Shortages
-	claims          foreignClaims // the members that get no records here, because other brokers have claimed them
-	silences        silences      // the brokers that have not responded to this broker's last claim
-	batches         *batchCache   // decoded batches of the logs
+	claims          foreignClaims
+	silences        silences
+	batches         *batchCache // decoded batches of the logs
 	// deadLetterSlots limits the share-partitions that hold dead letters in memory.
 	deadLetterSlots *budget.Slots
 	// These limit the log lines about refused sessions, and about errors of DescribeGroups and SendClaim.
@@ -63,7 +60,7 @@ func New(cfg Config) (*Manager, error) {
 	m.batches = newBatchCache(cfg.MemoryBytes, cfg.Decoders)
 	m.sessions.byKey = map[sessionKey]*session{}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	m.every(unattendedInterval, m.checkUnattended) // does the work that is due even while nobody fetches, such as expiring records
+	m.every(unattendedInterval, m.checkUnattended)
 	return m, nil
 }
 

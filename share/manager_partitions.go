@@ -13,9 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// This file keeps the share-partitions of a broker in memory. A share-partition (type partition) has the delivery states of one
-// share group for one partition that this broker leads.
-
 // attach returns a share-partition for a session, and loads it if necessary. The session calls
 // partition.detach when it is done.
 func (m *Manager) attach(group string, id PartitionID) (*partition, error) {
@@ -66,7 +63,7 @@ func (m *Manager) loadedOrNew(key state.Key, l replica.Leadership) (p *partition
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p = m.partitions[key.Group][partitionOf(key)]
-	if p != nil && p.closeErr() == nil { // p is still open
+	if p != nil && p.closeErr() == nil {
 		return p, false, nil
 	}
 	if m.ctx.Err() != nil {
@@ -107,7 +104,6 @@ func (m *Manager) Reset(key state.Key) {
 	}
 }
 
-// loaded returns the share-partition with a key, or nil if this broker does not have it in memory.
 func (m *Manager) loaded(key state.Key) *partition {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

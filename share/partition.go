@@ -38,7 +38,7 @@ func (s *source) warn(msg string, args ...any) {
 	s.cfg.Logger.Warn(msg, append([]any{"group", s.key.Group, "partition", s.name.String()}, args...)...)
 }
 
-// partition is a share-partition: one partition that this broker leads, as one share group consumes it.
+// partition is a share-partition.
 //
 // Its state is in a pure state machine. Requests, appends, the timer and responses pass their events to it through the
 // methods in events.go and events_*.go. The state machine does no I/O, but asks for effects, such as a request to the share
@@ -60,7 +60,7 @@ type partition struct {
 	reader       logReader
 	downloadWait downloadWait // whether a read waits for tiered storage
 
-	isExpiring      atomic.Bool     // a goroutine (expireAll) is ending the records that have exceeded their time to live
+	isExpiring      atomic.Bool     // a goroutine (expireAll) is ending the expired records
 	compaction      compactionCheck // the search for records that compaction has removed
 	deadLetterTopic checkedTopic    // belongs to the dead letter writer
 
@@ -111,7 +111,7 @@ func (p *partition) closeErr() error {
 // back from one event to the next.
 func (p *partition) input() machine.Input {
 	in := machine.Input{Now: p.manager.now(), Rules: p.rules(), MemoryExceeded: p.manager.memory.isStateTooLarge(p.bytes)}
-	// With retry delays or an order by key, many records can wait, which makes the stored state large. Older brokers cannot store
+	// With back-offs or an order by key, many records can wait, which makes the stored state large. Older brokers cannot store
 	// such a state, so it must stay small until all brokers are upgraded.
 	mayHaveLargeState := len(in.Rules.Backoff) > 0 || in.Rules.OrderByKey
 	if mayHaveLargeState && p.cfg.LargeStates != nil {
@@ -227,7 +227,7 @@ func (p *partition) send(r *machine.Request[pendingAck]) {
 	switch r.Op {
 	case machine.OpLoad:
 		p.manager.spawn(func() { p.runLoad(token) })
-	case machine.OpCheck: // asks whether this leader's epochs are still valid, and writes nothing
+	case machine.OpCheck:
 		done := func(coordinatorIsFull bool, err error) { p.checkDone(token, coordinatorIsFull, err) }
 		p.cfg.Store.Check(p.key, r.Update.StateEpoch, r.Update.LeaderEpoch, done)
 	case machine.OpWrite:

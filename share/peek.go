@@ -13,16 +13,11 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// This file shows operators the unfinished records ("jobs") of a share group (a "queue") in one partition. The type partition is a
-// share-partition: the delivery state of one group in one partition, which the leader loads from the share coordinator. If the
-// group keeps the order of each key, the first unfinished record of a key blocks the later ones.
-
 // maxMemberBytes limits the length of a member's id in a report, because clients may choose very long ids.
 const maxMemberBytes = 255
 
 var errLoading = errors.New("the leader has not loaded the state from the share coordinator yet")
 
-// jobStates maps the queue's states of a job to their names in a report.
 var jobStates = map[queue.JobState]sharestatus.JobState{
 	queue.JobReady:     sharestatus.JobReady,
 	queue.JobAcquired:  sharestatus.JobUnacknowledged,
@@ -135,7 +130,7 @@ func (p *partition) listJobs(q *sharestatus.JobsQuery) (jobs []queue.Job, keys [
 
 	p.mu.Lock()
 	defer p.unlockAndRunEffects()
-	in := p.input() // the time, the settings and the log's offsets, for the share-partition's state machine
+	in := p.input()
 	jobs = p.machine.Jobs(q.From, q.Limit, isWanted, in)
 	if q.Keys {
 		for _, k := range p.machine.BlockingKeys(sharestatus.MaxBlockingKeys) {

@@ -12,9 +12,8 @@ import (
 
 // This file applies gracchus.prefetch, which limits how many records a member of a job queue holds from this broker.
 //
-// A job queue is a share group that uses Gracchus's extensions for jobs. A member "holds" a record from its delivery until its
-// acknowledgement, or until the record's lock expires. The setting is a fixed number, or auto. With auto, the limit follows the
-// member's "pace", which is how fast it finishes its records. Times are readings of a clock, as durations since its start.
+// The setting is a fixed number, or auto. With auto, the limit follows the member's "pace", which is how fast it finishes its
+// records.
 
 const (
 	// renewalInterval is the shortest time between two renewals of a member's locks on records (see recordProgress).
@@ -38,7 +37,7 @@ type memberPace struct {
 // prefetch applies the prefetch of a job queue to one request, and limits the wait of its fetch.
 type prefetch struct {
 	*memberPace
-	holder queue.Holder // identifies the member's session as the owner of locks
+	holder queue.Holder
 	rules  *queue.Rules
 	parts  []*partition // where the member may hold records; includes share-partitions that the client no longer fetches
 

@@ -9,8 +9,8 @@ import (
 // logReader looks up offsets in the log. The state machine of a share-partition knows which offsets a fetch may acquire
 // (machine.Lookup), but not what the log has there.
 //
-// The reader divides these offsets into runs. A run is a range of consecutive offsets of one kind: records to deliver, expired records,
-// or offsets to skip (gaps, control batches and aborted records). It also collects the batches for the response.
+// The reader divides these offsets into runs. It skips gaps, control batches and aborted records. It also collects the batches for the
+// response.
 //
 // It reads only the headers of the batches, unless the group needs keys, timestamps or parts of batches, or a batch has gaps. It is
 // not safe for concurrent use.
@@ -28,7 +28,7 @@ type logReader struct {
 	expiredBefore int64   // records with an earlier timestamp have expired; in ms since 1970, or 0 without a TTL
 	maxExpired    int64   // limits expiredCount
 	expiredCount  int64   // the number of expired records that the read has found
-	isJobQueue    bool    // the group has settings for jobs, such as an order by key, so its offsets are often scattered
+	isJobQueue    bool    // the offsets of a job queue are often scattered
 	trim          trimmer // cuts the batches of a job queue down to the records that the fetch takes
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// This file reads the keys of records from the log, for a share group that delivers the records of each key in order. One read gets
-// about queue.KeysPerRead keys, and keeps only their hashes.
+// This file reads the keys of records from the log, for an ordered queue. One read gets about queue.KeysPerRead keys, and keeps
+// only their hashes.
 
 const (
 	// maxBytesPerKeyRead limits the bytes of batches in one read. A read runs within a fetch, which must soon check its session again.
@@ -56,7 +56,7 @@ func (rd *logReader) readKeys(log *commitlog.Log, lookup *machine.Lookup, rules 
 		if err != nil {
 			return err
 		}
-		if !ok { // there is no further batch
+		if !ok {
 			return nil
 		}
 		k.skipTo(b.first)
@@ -71,7 +71,7 @@ func (rd *logReader) readKeys(log *commitlog.Log, lookup *machine.Lookup, rules 
 			if err != nil {
 				return err
 			}
-			if records == nil { // the batch cannot be decoded
+			if records == nil {
 				k.runs = append(k.runs, queue.KeyRun{Range: Range{First: k.next, Last: b.last}, Unreadable: true})
 				return nil
 			}

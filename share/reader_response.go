@@ -6,7 +6,7 @@ package share
 // A file range grows with each batch that is kept, and includes any skipped batches in between. batchScanner.split ends the range, so
 // that the next batch begins a new part. A split fails if the log has just replaced or deleted the segment.
 //
-// An ordinary share group always gets whole batches. Only a job queue, a group with settings such as a small prefetch, gets trimmed ones.
+// Only a job queue gets trimmed batches.
 
 // take takes the records r of the current batch for the fetch. It returns false if the response has no room for the batch.
 func (rd *logReader) take(r Range, limits *acquireLimits) bool {

@@ -1,7 +1,7 @@
 package share
 
-// This file moves a logReader to the batch of the next offset that a fetch wants. A job queue, a share group with settings such as an
-// order by key, often wants scattered offsets: for example 10, 14 and 31.
+// This file moves a logReader to the batch of the next offset that a fetch wants. A job queue often wants scattered offsets: for
+// example 10, 14 and 31.
 
 // seek makes the batch at or after offset the scanner's current batch. wanted is the number of records that the fetch still needs.
 // ok is false if there is no such batch.

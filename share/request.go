@@ -9,9 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// This file has the requests and responses with which the members of a share group fetch and acknowledge records. A member
-// acquires the records that it fetches: they are locked for it until it acknowledges them, or until the lock expires.
-
 // A request with one of these session epochs opens or closes its share session.
 const (
 	OpenEpoch  int32 = 0

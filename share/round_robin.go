@@ -8,7 +8,7 @@ import (
 )
 
 // Some clients of share groups fetch from one broker at a time, in turn. A broker without records normally lets a fetch wait.
-// That would keep such a member from the brokers that have jobs (records) for it: it would get only one job for each wait.
+// That would keep such a member from the brokers that have jobs for it: it would get only one job for each wait.
 //
 // So a broker guesses from the gaps between the member's fetches whether the member gets jobs elsewhere. After a long gap, the
 // member has worked on a job. It is "busy", and its fetches hardly wait. If no broker has jobs, the gaps are short, and the

@@ -7,12 +7,10 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// This file finds out what the log has at an offset: a record to deliver, an expired record, or no record. A run is a
-// range of consecutive offsets of the same kind, with both ends included. Its field Skip means that there is nothing to deliver, and
-// Expired that the records are older than the group's time to live (TTL).
+// This file finds out what the log has at an offset: a record to deliver, an expired record, or no record. A run's field Skip means
+// that there is nothing to deliver. A batch is decoded only if its header does not say enough.
 //
-// A logReader looks offsets up for the fetch of a share group. Its scanner moves through the headers of the log's batches. A batch
-// is decoded only if its header does not say enough.
+// A batch is decoded only if its header does not say enough.
 
 // maxExpired limits how many expired records one read goes through.
 const maxExpired = 10_000

@@ -52,10 +52,10 @@ func (sc *batchScanner) seek(offset, wanted int64) (b batch, ok bool, err error)
 		return sc.moveTo(current.endPos(), offset, sc.bytesAhead(wanted))
 	}
 	sc.closeRange()
-	if err := sc.openAt(offset); err != nil { // openAt sets sc.openRange to the batches from offset on
+	if err := sc.openAt(offset); err != nil {
 		return batch{}, false, err
 	}
-	if sc.openRange.Len == 0 { // there is no such batch below upTo
+	if sc.openRange.Len == 0 {
 		return batch{}, false, nil
 	}
 	const startOfRange, nothingAhead = 0, 0 // the sizes of the batches are still unknown, so read only one header

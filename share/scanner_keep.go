@@ -2,9 +2,8 @@ package share
 
 import "github.com/gracchus-mq/gracchus/storage/commitlog"
 
-// A batchScanner moves through the batches of a log for a share fetch. sc.openRange is the range of a log file that it has opened,
-// and sc.current is the batch at which it stands, with its position in that range. A range holds a reference to its file until
-// it is released. This file collects the batches that the response needs, as file ranges where possible.
+// This file collects the batches of a scan that the response needs, as file ranges where possible. A range holds a reference to
+// its file until it is released.
 
 // keptBatches has the batches that a scan keeps for a response. Consecutive batches of a file form one Part. The last
 // part grows while the scanner keeps further batches.

@@ -20,8 +20,7 @@ type session struct {
 	key     sessionKey
 	holder  queue.Holder // a number that identifies the session as the holder of records
 	closed  atomic.Bool
-	// A record's "last delivery" is the last one that the delivery limit allows. lastDelivery is the share-partition that most
-	// recently gave the member such a record, or nil.
+	// lastDelivery is the share-partition that most recently gave the member a record in its last delivery, or nil.
 	lastDelivery atomic.Pointer[partition]
 	exclusive    exclusiveState // decides when the member gets a single record exclusively; see exclusive.go
 
@@ -34,10 +33,10 @@ type session struct {
 	pace      *memberPace // how fast the member works; nil unless the group has had settings for jobs
 	cleanStop *cleanStop  // set by a closing request that gives back unprocessed records (stop.go)
 
-	connection        uint64       // Connection.Number of the session's connection
-	disconnected      bool         // the session has outlived its connection; see long_jobs.go
-	leftGroup         bool         // the member has left its group by itself
-	client            clientTraits // the peculiarities of the client's library
+	connection        uint64 // Connection.Number of the session's connection
+	disconnected      bool   // the session has outlived its connection; see long_jobs.go
+	leftGroup         bool   // the member has left its group by itself
+	client            clientTraits
 	lastRequest       time.Duration
 	keepOpen          func()      // keeps the broker from closing the connection as idle
 	unwatchConnection func() bool // stops watching for the end of the connection; nil until the first connect
@@ -88,7 +87,6 @@ func (m *Manager) openSession(key sessionKey, req *Request) (*session, error) {
 	if slices.ContainsFunc(req.Partitions, func(p PartitionRequest) bool { return len(p.Acks) > 0 }) {
 		return nil, apierror.New(kerr.InvalidRequest, "A request that opens a share session cannot acknowledge records.")
 	}
-	// The broker's first session starts the periodic check of the members that hold records.
 	m.holderCheckOnce.Do(func() { m.every(holderCheckInterval, m.checkHolders) })
 	for {
 		s, err := m.sessionOrNew(key, req.Connection)
@@ -144,5 +142,4 @@ func (s *session) resumeFetch() {
 	}
 }
 
-// rules returns the settings of the session's group.
 func (s *session) rules() *queue.Rules { return &s.manager.cfg.Settings(s.key.group).Queue }

@@ -8,10 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// This file keeps the list of a share session's partitions. For each, the session attaches the share-partition (type partition), which
-// has the group's delivery states. The member holds a record from its delivery until its acknowledgement.
-
-// entry is a partition of a session.
 type entry struct {
 	id   PartitionID
 	part *partition // nil if it could not be attached
@@ -130,8 +126,7 @@ func (s *session) held() (records int64) {
 	return records
 }
 
-// holdsLastDelivery reports whether the member still holds a record in the last delivery that the delivery limit allows.
-// s.lastDelivery is the share-partition that most recently gave it one.
+// holdsLastDelivery reports whether the member still holds a record in its last delivery.
 func (s *session) holdsLastDelivery() bool {
 	p := s.lastDelivery.Load()
 	if p == nil {

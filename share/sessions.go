@@ -12,7 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// sessions are the share sessions of a broker.
 type sessions struct {
 	mu         sync.RWMutex // held only to use the fields
 	byKey      map[sessionKey]*session

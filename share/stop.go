@@ -5,11 +5,9 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// cleanStop is the request with which a member of a share group closes its session.
+// cleanStop is the request with which a member closes its session.
 //
-// A closing client releases the records that it has not processed, and their deliveries would count towards the delivery limit. The
-// broker treats such records as "given back" instead: their deliveries do not count. member.Stop and queue/give_back.go decide which
-// records those are.
+// The member gives back the records that it has not processed. member.Stop and queue/give_back.go decide which records those are.
 //
 // A record that makes every worker stop must not be given back for ever. This example shows how that is prevented. Worker A
 // fetches the offsets 5 to 9, fails at 5, and exits:
@@ -19,8 +17,8 @@ import (
 //  3. If B stops without finishing 5 too, that record has "failed". It is not given back, so this delivery counts.
 type cleanStop struct {
 	member.Stop[*partition]
-	holder queue.Holder // identifies the member as the owner of its locks on records
-	client clientTraits // how the member's client library behaves
+	holder queue.Holder
+	client clientTraits
 }
 
 // newCleanStop returns nil unless the request closes a session and gives its records back. In a group with only Kafka's settings,
@@ -31,7 +29,6 @@ func (s *session) newCleanStop(req *Request, rules *queue.Rules) *cleanStop {
 		return nil
 	}
 	client := traitsOf(req.Connection.Software)
-	// A job queue is a group with Gracchus's own settings for workers, such as a prefetch.
 	hasOnlyKafkaSettings := !rules.IsJobQueue() && len(rules.Backoff) == 0 && rules.DeadLetterTopic == ""
 	if hasOnlyKafkaSettings && !client.alwaysFetchesAhead {
 		return nil

@@ -4,9 +4,9 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 )
 
-// A group's prefetch limits how many records, or jobs, a member holds. But each broker applies the limit on its own. With a prefetch
-// of 1 and three leaders, a client gets three jobs at once, and may finish two of them before it begins the third. This file
-// lengthens the acquisition locks, so that the third lock does not expire meanwhile. Manager.checkHolders calls it periodically.
+// Each broker applies a group's prefetch on its own. With a prefetch of 1 and three leaders, a client gets three jobs at once, and
+// may finish two of them before it begins the third. This file lengthens the acquisition locks, so that the third lock does not
+// expire meanwhile. Manager.checkHolders calls it periodically.
 
 // stretchLocks makes each lock of the member last leaderCount × the lock duration, counted from the record's delivery. Repeated calls
 // thus do not add up.

@@ -8,14 +8,10 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// In a queue that is ordered by key, a record waits until the earlier records with its key are finished. It is their "successor".
-// An offset is "undeliverable" if its record has expired or is not in the log any more. A "run" is a range of consecutive offsets
-// that are all of one kind: deliverable, expired, or without records.
-
-// findSuccessors speeds up the skipping of undeliverable records in a queue that is ordered by key. found is what a read has
-// found at the offsets of lookup. If some records are undeliverable, findSuccessors looks up their successors, and adds those
-// that are undeliverable too to found. The queue then finishes them all at once, instead of one record per key per read.
-// The caller holds the lock p.acquiring.
+// findSuccessors speeds up the skipping of undeliverable records in an ordered queue: those that have expired, or are no longer
+// in the log. found is what a read has found at the offsets of lookup. If some records are undeliverable, findSuccessors looks
+// up their successors, and adds those that are undeliverable too to found. The queue then finishes them all at once, instead of
+// one record per key per read. The caller holds the lock p.acquiring.
 func (p *partition) findSuccessors(log *commitlog.Log, lookup *machine.Lookup, found *machine.Found, rules *queue.Rules) {
 	if !rules.OrderByKey || !slices.ContainsFunc(found.Ranges, queue.LogRange.Undeliverable) {
 		return

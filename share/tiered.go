@@ -11,15 +11,15 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// This file lets a queue (a share group) deliver records that are only in tiered storage. The reads in this file never block on
-// a download. A read that needs a download starts it and fails with replica.ErrNotLoaded, and the queue reads again when the download has
-// ended. The read of a record for a dead letter does wait (dead_letter_read.go).
+// This file lets a queue deliver records that are only in tiered storage. The reads in this file never block on a download. A read that
+// needs a download starts it and fails with replica.ErrNotLoaded, and the queue reads again when the download has ended. The read of a
+// record for a dead letter does wait (dead_letter_read.go).
 
 const (
-	// tieredRangeBytes is how many bytes of tiered records a batchScanner, which walks through the log, holds at a time.
+	// tieredRangeBytes is how many bytes of tiered records a batchScanner holds at a time.
 	tieredRangeBytes = 1 << 20
 	// shortDownload is how long a download is allowed to delay two other things: deliveries from the queue's topics with a lower
-	// priority, and Peek, which lists unfinished records for an operator.
+	// priority, and Peek.
 	shortDownload = time.Second
 	// peekPause is how often Peek checks whether the download has ended.
 	peekPause = 20 * time.Millisecond
@@ -58,7 +58,6 @@ func (w *downloadWait) afterRead(nextChange uint64, err error) (needsDownload bo
 	return false
 }
 
-// reset ends the wait, if there is one.
 func (w *downloadWait) reset() {
 	if w.failingSince.Load() != nil {
 		w.endsAtChange.Store(0)

@@ -2,9 +2,8 @@ package share
 
 import "sync"
 
-// This file trims batches for job queues, which are share groups with settings for long jobs, such as a small prefetch. A fetch
-// of such a group often takes only a few records of a large batch. The response then gets a new batch with just these records,
-// in memory, instead of the whole batch from the file.
+// This file trims batches for job queues. A fetch of a job queue often takes only a few records of a large batch. The response
+// then gets a new batch with just these records, in memory, instead of the whole batch from the file.
 //
 // A trimmed batch is sent only if it has at most 3/4 of the batch's size. How it is made depends on the share of taken records:
 //
@@ -86,7 +85,7 @@ func (rd *logReader) shouldTrim(takenCount int64, takesFew bool) bool {
 		return false
 	}
 	// If the response already ends with a file range that is larger than this batch, trimming would save little of the whole.
-	lastFileRangeBytes := sc.kept.to - sc.kept.from // sc.kept has the batches of the response so far
+	lastFileRangeBytes := sc.kept.to - sc.kept.from
 	if lastFileRangeBytes > b.size {
 		return false
 	}
@@ -99,7 +98,6 @@ func (rd *logReader) shouldTrim(takenCount int64, takesFew bool) bool {
 
 var trimBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// takeBuffer returns an empty buffer of trimBuffers.
 func takeBuffer() *[]byte {
 	b := trimBuffers.Get().(*[]byte)
 	*b = (*b)[:0]

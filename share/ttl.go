@@ -7,10 +7,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 )
 
-// This file lets the records of a queue (a share group) expire while no member fetches. A record expires when it is older than the
-// group's time to live (TTL). If the group has a dead letter topic, an expired record gets a dead letter there.
+// This file lets the records of a queue expire while no member fetches.
 
-// maxExpiryPause bounds the pauses of expireAll.
 const maxExpiryPause = time.Second
 
 // startExpiry lets the oldest records expire. If there may be more, it goes on in a goroutine.
@@ -25,8 +23,8 @@ func (p *partition) startExpiry() {
 	}
 }
 
-// isMirrored reports whether a mirror copies the topic from another cluster, or has closed ("fenced") it because another cluster
-// takes over. That other cluster then decides which records expire.
+// isMirrored reports whether a mirror copies the topic, or has fenced it because another cluster takes over. That other cluster
+// then decides which records expire.
 func (p *partition) isMirrored() bool {
 	log, err := p.leadership.Log()
 	return err == nil && !log.MirrorState().IsOrdinary()
@@ -60,7 +58,7 @@ func (p *partition) expireOldest() (again bool) {
 	defer p.acquiring.Unlock()
 	// candidates.Ranges are the offsets that would expire first. Their timestamps are only in the log.
 	candidates, rules := p.beginTTLCheck()
-	if candidates.NeedsKeys { // a queue that keeps the order of each key must read the keys first
+	if candidates.NeedsKeys { // an ordered queue must read the keys first
 		err := p.addKeys(&candidates, rules)
 		return err == nil // with the keys, the next call can go on
 	}
@@ -72,8 +70,8 @@ func (p *partition) expireOldest() (again bool) {
 	if len(expired.Ranges) == 0 {
 		return false
 	}
-	// In a queue that keeps the order of each key, later records of a key are no candidates. findSuccessors adds them to expired if
-	// they have expired too, or compaction has removed them. One write then finishes them all.
+	// In an ordered queue, later records of a key are no candidates. findSuccessors adds them to expired if they have expired too,
+	// or compaction has removed them. One write then finishes them all.
 	p.findSuccessors(log, &candidates, expired, rules)
 	p.endTTLCheck(&candidates, expired)
 	return true

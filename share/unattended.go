@@ -9,11 +9,9 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// This file does the work that a queue (a share group) needs even while none of its workers (members) fetches.
-// Records expire when they are older than the group's time to live (TTL), and failed records become due for a retry when their
-// back-off ends. Both happen only in a share-partition that its leader has loaded, so this file also keeps those loaded.
+// This file does the work that a queue needs even while no worker fetches: records expire, and back-offs end. Both happen only
+// in a share-partition that its leader has loaded, so this file also keeps those loaded.
 
-// unattendedInterval is the time between two calls of checkUnattended.
 const unattendedInterval = 5 * time.Second
 
 // dependsOnTime reports whether the records of a queue change their states without a worker.

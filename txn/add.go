@@ -9,8 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// add handles a request that adds partitions to the transaction. It begins a transaction if none is
-// open. It does no I/O, but adds the response or a write to fx, which the coordinator carries out afterwards.
+// add handles a request that adds partitions to the transaction. It begins a transaction if none is open.
 func (t *transaction) add(now time.Time, r *request, fx *effects) {
 	err := t.checkProducer(r.producerID, r.epoch)
 	switch {
@@ -25,9 +24,9 @@ func (t *transaction) add(now time.Time, r *request, fx *effects) {
 	case !t.mayGrow(r.partitions, fx): // the coordinator lacks the memory; the error makes the producer retry
 		respond(fx, r, kerr.CoordinatorNotAvailable)
 	default:
-		to := t.logValue // a copy of the stored state
+		to := t.logValue
 		to.state = Ongoing
-		to.setVersion2(r.version2) // whether the request uses version 2 of the transaction protocol (KIP-890)
+		to.setVersion2(r.version2)
 		all := slices.Concat(t.partitions, r.partitions)
 		to.partitions = sorted(all) // also removes duplicates
 		if t.state != Ongoing {
@@ -37,7 +36,7 @@ func (t *transaction) add(now time.Time, r *request, fx *effects) {
 		if r.durable {
 			to.flags |= durable
 		}
-		t.transitionTo(now, to, r, fx) // writes the new state, and responds when it is durable
+		t.transitionTo(now, to, r, fx)
 	}
 }
 

@@ -14,10 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
-// Each transactional id has a state machine (type transaction). The generic runtime of package coordinator loads the machines from
-// __transaction_state, runs their steps, and writes their records. A step returns its other effects as actions, which
-// Coordinator.do carries out.
-
 // Config is what a Coordinator needs.
 type Config struct {
 	Settings
@@ -48,7 +44,7 @@ type Coordinator struct {
 	coordinator.Service // the same object as the field ids; through it the broker starts, stops and notifies the coordinator
 
 	settings       Settings
-	connections    int // Config.Connections, at least 1
+	connections    int
 	nextProducerID func(ctx context.Context) (int64, error)
 	flushedTopics  FlushedTopics
 	recordLosses   func(context.Context, []replicastatus.Loss) error
@@ -132,7 +128,6 @@ func (c *Coordinator) scans(logger *slog.Logger) []scan {
 	}}
 }
 
-// logSuppressed logs how many log messages were suppressed by rate limits.
 func (c *Coordinator) logSuppressed() {
 	c.timeouts.logSuppressed()
 	c.markers.logSuppressed()

@@ -69,7 +69,6 @@ func (c *Coordinator) dispatch(r *request) {
 			return
 		}
 	}
-	// e.Begin locks the state machine t, and t.handle collects writes and responses in fx. e.End unlocks t, and carries out fx.
 	var fx effects
 	t, now := e.Begin()
 	t.handle(now, r, &fx)

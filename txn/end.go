@@ -5,11 +5,7 @@ import "time"
 // This file ends transactions, and lets transactional ids expire. A transaction ends in two writes to the log: first a prepared
 // state, and then, when all its partitions have their markers, a complete state.
 //
-// The embedded t.logValue is what the log has about the id: the state, the producer id, the partitions and so on. A function
-// changes the value by passing a changed copy to transitionTo, which starts the write. transitionTo also takes the request that
-// waits for the write, or nil if none does. Until the write is durable, t.pendingTransition is set. The caller of transitionTo can
-// still adjust the returned transition, which is encoded later.
-// "Version 2" is the newer transaction protocol (KIP-890).
+// A function changes the id's logValue by passing a changed copy to transitionTo, which starts the write.
 
 // end handles an EndTxn request before version 5: it writes that the transaction will be committed or aborted.
 func (t *transaction) end(now time.Time, r *request, fx *effects) {

@@ -2,12 +2,6 @@ package txn
 
 import "time"
 
-// These methods belong to the state machine of one transactional id. They do no I/O, but add responses and writes to fx. A change
-// of state, a transition, takes effect once it is in the log.
-//
-// A producer gets epochs up to maxProducerEpoch (32766). Then its epochs are "used up", and it goes on with a new producer id, in
-// epoch 0. No producer gets fencingEpoch (32767). It is reserved, so that the end of a transaction can always raise the epoch.
-
 // endVersion2 ends a transaction that follows version 2 of the transaction protocol (KIP-890). Such producers send EndTxn in request
 // version 5 or later. The end raises the epoch, and the producer uses the new epoch for its next transaction. A late request of the
 // ended transaction is therefore fenced.
@@ -15,7 +9,7 @@ func (t *transaction) endVersion2(now time.Time, r *request, fx *effects) {
 	err := t.checkProducer(r.producerID, r.epoch)
 	switch {
 	case t.pendingTransition != nil:
-		t.waitForTransition(now, r, fx) // handles r again afterwards
+		t.waitForTransition(now, r, fx)
 	case t.isForEndedTransaction(r): // before err, because checkProducer refuses the old epoch
 		t.handleLateEnd(now, r, fx)
 	case err != nil:
@@ -29,7 +23,7 @@ func (t *transaction) endVersion2(now time.Time, r *request, fx *effects) {
 	case t.mustSyncOffsets(r):
 		fx.Do(action{syncOffsets: &offsetsSync{request: r, partitions: t.offsetsPartitions()}})
 	case t.epochsAreUsedUp() && r.fetchedProducerID == NoProducerID:
-		fx.Do(action{needsProducerID: r}) // sets r.fetchedProducerID in the background, and then handles r again
+		fx.Do(action{needsProducerID: r})
 	default:
 		t.prepareVersion2(now, r, fx)
 	}

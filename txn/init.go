@@ -2,11 +2,7 @@ package txn
 
 import "time"
 
-// This file gives producer ids and epochs to the producers of a transactional id. The methods do no I/O, but add responses and
-// writes to fx. A change of state, a transition, takes effect once it is in the log.
-//
-// A producer gets epochs up to maxProducerEpoch (32766). Then its epochs are "used up", and it goes on with a new producer id, in
-// epoch 0. No producer gets fencingEpoch (32767). It is reserved, so that the end of a transaction can always raise the epoch.
+// This file gives producer ids and epochs to the producers of a transactional id.
 //
 // A producer that has missed a response repeats its request with its old id and epoch. t.previousProducerID and t.previousEpoch
 // remember those.
@@ -25,7 +21,7 @@ func (t *transaction) init(now time.Time, r *request, fx *effects) {
 		t.fenceAndAbort(now, r, fx)
 	case t.needsNewProducerID(r):
 		if r.fetchedProducerID == NoProducerID {
-			fx.Do(action{needsProducerID: r}) // gets an unused id in the background, and then handles r again
+			fx.Do(action{needsProducerID: r})
 			return
 		}
 		t.startNewProducer(now, r, fx)
@@ -75,8 +71,8 @@ func (t *transaction) needsNewProducerID(r *request) bool {
 	if t.is(outdated|precedesGap) && (isNewProducer || isPresentProducer) {
 		return true
 	}
-	// A mirror may have copied batches of another cluster's producers, whose ids are below r.minProducerID. If t.producerID is that
-	// low, it could collide with one of those ids, so a new producer gets a fresh id.
+	// A mirror may have copied batches of the source's producers, whose ids are below r.minProducerID. If t.producerID is that low,
+	// it could collide with one of those ids, so a new producer gets a fresh id.
 	return isNewProducer && t.producerID < r.minProducerID
 }
 

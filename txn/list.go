@@ -37,7 +37,7 @@ func (c *Coordinator) Describe(id string) (DescribedTransaction, error) {
 	case e == nil:
 		return DescribedTransaction{}, kerr.TransactionalIDNotFound
 	}
-	t := e.Lock() // locks the id's entry, and returns its transaction
+	t := e.Lock()
 	defer e.Unlock()
 	if !t.inLog || t.state == Dead {
 		return DescribedTransaction{}, kerr.TransactionalIDNotFound

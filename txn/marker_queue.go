@@ -13,8 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file sends the commit and abort markers that wait for one broker, and handles the results. A pendingCompleteTxn is a
-// transaction whose markers are being written. Its flag done is set when it is complete, or is no longer coordinated here.
+// This file sends the commit and abort markers that wait for one broker, and handles the results.
 
 // These limit one WriteTxnMarkers request. A transaction counts as one marker for each of its partitions. maxMarkerBytes is
 // checked only roughly, so it is well below the 1 MiB that brokers accept.
@@ -108,8 +107,8 @@ func (m *markerSender) handleResult(broker int32, t *pendingCompleteTxn, tp prot
 		// The partition cannot store transactions, so it has no records of this one, and needs no marker.
 		m.partitionDone(t)
 	case errors.Is(err, kerr.PolicyViolation):
-		// The partition takes no writes, because a mirror copies it from another cluster or has closed it. Such a partition has
-		// refused the transaction's records too, and needs no marker.
+		// The partition takes no writes, because a mirror copies it or has closed it. Such a partition has refused the
+		// transaction's records too, and needs no marker.
 		m.partitionDone(t)
 	case errors.Is(err, kerr.InvalidProducerEpoch) && t.is(outdated): // the transaction had ended there before the gap
 		m.partitionDone(t)
@@ -145,7 +144,7 @@ func (m *markerSender) sendRequest(ctx context.Context, to peer.Target, list []q
 	for _, k := range list {
 		req.Markers = append(req.Markers, k.requestMarker())
 	}
-	tagMarkerVersions(req, list) // adds a tagged field if a marker belongs to a transaction of version 2 (KIP-890)
+	tagMarkerVersions(req, list)
 	ctx, cancel := context.WithTimeout(ctx, m.timeout)
 	defer cancel()
 	resp, err := m.sender.Send(ctx, to, req)

@@ -13,7 +13,6 @@ import (
 // markerRetry is how long a marker that could not be written waits for the next attempt. New metadata ends the wait early.
 const markerRetry = 100 * time.Millisecond
 
-// retry tries a partition again later.
 func (m *markerSender) retry(t *pendingCompleteTxn, tp protocol.TopicPartition) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

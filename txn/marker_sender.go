@@ -132,7 +132,6 @@ func (m *markerSender) partitionDone(t *pendingCompleteTxn) {
 }
 
 // markersWritten tells the transaction's state machine that all markers are written, so that it completes the transaction.
-// e.Begin locks the entry. e.End unlocks it, and carries out the effects that the state machine has asked for.
 func markersWritten(e *txnEntry) {
 	var fx effects
 	t, now := e.Begin()
@@ -162,7 +161,6 @@ func (m *markerSender) warn(message string, args ...any) {
 	}
 }
 
-// logSuppressed logs how many warnings the limit in warn has suppressed.
 func (m *markerSender) logSuppressed() {
 	if n := m.refusals.Suppressed(); n > 0 {
 		m.logger.Warn("some transaction markers could not be written at the first attempt", "times", n)

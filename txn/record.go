@@ -93,7 +93,7 @@ func parsePartitions(reader *wire.Reader) (partitions []protocol.TopicPartition)
 		for m := reader.ArrayLen(partitionNumberBytes); m > 0 && !reader.Failed(); m-- {
 			partitions = append(partitions, protocol.TopicPartition{Topic: topic, Partition: reader.Int32()})
 		}
-		reader.Tags(nil) // skips the topic's tagged fields
+		reader.Tags(nil)
 	}
 	return partitions
 }

@@ -6,8 +6,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// The type transaction is the state machine of one transactional id. This file passes requests to it, and queues them while
-// the id is busy. The methods do no I/O. They add actions, such as responses, to fx, and the coordinator carries them out.
+// This file passes requests to the state machine of a transactional id, and queues them while the id is busy.
 
 const (
 	// maxWait is how long a request waits while its transactional id is busy writing markers or a
@@ -53,7 +52,6 @@ type request struct {
 	deadline time.Time // when the request has waited long enough; zero before it waits
 }
 
-// handle handles a request.
 func (t *transaction) handle(now time.Time, r *request, fx *effects) {
 	switch {
 	case t.state == Dead:

@@ -11,8 +11,6 @@ import (
 // This file has the coordinator's entry points for producers' requests. Most of them build a request and call submit, which checks
 // its names and calls dispatch. That passes it to the state machine of its transactional id. The result comes through the callback
 // respond, which may be called later.
-//
-// "Version 2" is the newer transaction protocol (KIP-890): the leaders add the partitions, and each EndTxn raises the epoch.
 
 // InitRequest is an InitProducerId request with a transactional id.
 type InitRequest struct {
@@ -138,5 +136,4 @@ func (c *Coordinator) EndVersion2(id string, producerID int64, epoch int16, comm
 	})
 }
 
-// onlyError adapts a callback that needs only the error of a result.
 func onlyError(respond func(error)) func(InitResult) { return func(r InitResult) { respond(r.Err) } }

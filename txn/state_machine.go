@@ -7,9 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A transaction is the state of one transactional id, as a pure state machine. The runtime of package coordinator calls its methods
-// one at a time. Each call is a "step". A step adds writes to the log and actions to fx, which are carried out after the step.
-
 // action is an effect of a step of a transactional id's state machine, other than a write. Either
 // respond and result are set, or exactly one of the other fields.
 type action struct {
@@ -35,7 +32,7 @@ type action struct {
 func (t *transaction) Loaded(now time.Time, fx *effects) {
 	switch {
 	case t.state.prepared():
-		fx.Do(action{writeMarkers: new(t.logValue)}) // a copy of the state that is in the log
+		fx.Do(action{writeMarkers: new(t.logValue)})
 	case t.unwritten: // so that the next load does not judge the id again
 		pending := t.transitionTo(now, t.logValue, nil, fx)
 		pending.to.updateMS = t.updateMS // an idle id stays idle, and expires at the same time

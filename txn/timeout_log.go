@@ -32,7 +32,6 @@ func (l *timeoutLog) log(id string, t *timedOutTransaction) {
 		"partitions", len(t.partitions), "first", t.partitions[:min(len(t.partitions), loggedPartitions)])
 }
 
-// logSuppressed logs how many lines were left out since the last call.
 func (l *timeoutLog) logSuppressed() {
 	if n := l.lines.Suppressed(); n > 0 {
 		l.logger.Info("suppressed lines about transactions that have timed out, because there were too many", "lines", n)

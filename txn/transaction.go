@@ -27,18 +27,16 @@ const fencingEpoch = maxProducerEpoch + 1
 // transaction is the state of one transactional id: its producer, and the transaction that is
 // open or was the last.
 //
-// It is a pure state machine; see coordinator.StateMachine. A "step" is one call of its methods. The methods do no I/O. They put
-// writes and responses into fx, the effects, which the caller carries out. Timers are stored as deadlines, and nextTick says when
-// Tick is due.
+// It is a pure state machine; see coordinator.StateMachine. Timers are stored as deadlines, and nextTick says when Tick is due.
 //
 // The state always matches the log. A request therefore does not change the state directly, but writes the new state as a
-// "transition". When that record is durable, Written changes the state, and the request gets its response. At most one transition is
+// transition. When that record is durable, Written changes the state, and the request gets its response. At most one transition is
 // under way at a time.
 type transaction struct {
 	id     string
 	limits *Limits
 
-	logValue      // the state in the log; has the fields state, producerID, epoch and partitions, among others
+	logValue      // the state in the log
 	inLog    bool // the log has a record of the id
 	// The previous producer id and epoch. A producer sends them when it repeats a request whose
 	// response was lost: an InitProducerId (KIP-360) or a version 2 EndTxn. After the id has been loaded from the log, they are

@@ -6,9 +6,6 @@ import (
 	"github.com/gracchus-mq/gracchus/coordinator"
 )
 
-// The state of a transactional id always matches the log. So a request does not change it directly: transitionTo writes the new
-// state, and Written applies it once it is durable. The methods do no I/O. They add writes and responses to fx for the caller.
-
 // transition is a new state that is being written to the log. Kafka calls it TxnTransitMetadata.
 type transition struct {
 	id        string
@@ -111,11 +108,11 @@ func (t *transaction) applyTransition(now time.Time, tr *transition, r *request,
 	t.inLog = true
 	t.previousProducerID = tr.previousProducerID
 	t.previousEpoch = tr.previousEpoch
-	if t.state.prepared() { // PrepareCommit or PrepareAbort
+	if t.state.prepared() {
 		fx.Do(action{writeMarkers: new(t.logValue)})
 	}
 	switch {
-	case r == nil: // no request waits for this transition
+	case r == nil:
 	case r.op == opInit && t.state == Empty: // the InitProducerId is complete
 		fx.Do(action{respond: r.respond, result: InitResult{ProducerID: t.producerID, Epoch: t.epoch}})
 	case r.op == opInit: // it has fenced another producer, and goes on when the markers of the aborted transaction are written
@@ -123,7 +120,7 @@ func (t *transaction) applyTransition(now time.Time, tr *transition, r *request,
 	case r.op == opEnd && r.version2: // this response also has the producer's next id and epoch
 		t.respondEnded(r, fx)
 	default:
-		respond(fx, r, nil) // success
+		respond(fx, r, nil)
 	}
 }
 

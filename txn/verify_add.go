@@ -12,8 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// In version 2 of the transaction protocol, a partition's leader asks the coordinator to add the partition to the transaction.
-
 // Add adds partitions to a transaction of version 2 (KIP-890, part two), and begins the transaction if none is open. It sets the
 // Err of each partition, unless that partition has certainly been added. The possible errors are:
 //
@@ -60,7 +58,7 @@ func (v *Verifier) addOnce(ctx context.Context, id string, producerID int64, epo
 	switch {
 	case err != nil:
 		return err
-	case broker != v.brokerID: // the coordinator is on another broker; v.local.adds sends the request there
+	case broker != v.brokerID:
 		return v.local.adds.add(ctx, broker, id, producerID, epoch, partitions)
 	}
 	return v.addLocally(ctx, id, producerID, epoch, partitions)

@@ -6,8 +6,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
-// In Kafka Streams, a repartition topic connects subtopologies: it is a sink of those that write it, and an input of those that read it.
-
 // countRepartitionTopics sets the partition count of each repartition topic. A topic keeps the
 // count that the topology gives it. Otherwise it gets the largest count among the inputs of the
 // subtopologies that write it.
@@ -100,7 +98,7 @@ func (l *Layout) checkCounted(t *Topology, writers map[string][]int) error {
 	for i := range t.Subtopologies {
 		for _, topic := range t.Subtopologies[i].RepartitionSources {
 			switch {
-			case l.Partitions[topic.Name] > 0: // it has a count
+			case l.Partitions[topic.Name] > 0:
 			case len(writers[topic.Name]) == 0:
 				unwritten = append(unwritten, topic.Name)
 			default:

@@ -9,8 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
-// This file computes the partition counts for the topology of a Kafka Streams application. The user creates the source topics. The
-// broker creates the internal ones: repartition topics, which connect the subtopologies, and changelog topics for their state.
+// This file computes the partition counts for the topology of a Kafka Streams application.
 
 // Status tells the members of a group why they cannot work.
 type Status struct {
@@ -79,7 +78,6 @@ func (l *Layout) fail(code StatusCode, format string, args ...any) {
 	l.Problem = &Status{code, fmt.Sprintf(format, args...)}
 }
 
-// countSources reads the counts of the source topics from the cluster.
 func (l *Layout) countSources(t *Topology, partitionsOf PartitionsOf) {
 	var missing []string
 	for i := range t.Subtopologies {

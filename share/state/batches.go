@@ -7,9 +7,6 @@ import (
 	"sort"
 )
 
-// Here a Batch is not a record batch, but a range of offsets that have the same delivery state and delivery count. A batch is
-// "final" if the group is done with its records: they are acknowledged or archived.
-
 const (
 	// chunkSize is the number of batches in a chunk after a split. A chunk has at most twice as many.
 	chunkSize = 64
@@ -57,7 +54,6 @@ func (t *tally) exchange(old, made []Batch) {
 	}
 }
 
-// all iterates over the batches in order.
 func (l *batchList) all() iter.Seq[Batch] { return l.from(0) }
 
 // from iterates over the batches from an offset on. A batch that contains the offset is shortened to begin there.
@@ -161,7 +157,7 @@ func (l *batchList) put(b Batch) {
 	to := sort.Search(len(chunk), func(i int) bool { return chunk[i].First > b.Last+1 })
 
 	// Replace those batches by the result of laying b over them.
-	var memory [8]Batch // saves an allocation for the usual, short result
+	var memory [8]Batch
 	merged := overlay(memory[:0], chunk[from:to], b, l.count >= joinFinalFrom)
 	l.tally.exchange(chunk[from:to], merged)
 	l.replace(fromChunk, toChunk, slices.Replace(chunk, from, to, merged...))

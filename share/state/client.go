@@ -18,8 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// The state of a share-partition (a Key) has a start offset and "batches": ranges of offsets with their delivery states. Its state
-// epoch fences the writers of an earlier state.
+// The state epoch fences the writers of an earlier state.
 
 // ClientConfig is what a Client needs. Only Logger is optional.
 type ClientConfig struct {

@@ -21,7 +21,7 @@ import (
 const (
 	// The wait before a request is repeated doubles from minRetry to maxRetry.
 	minRetry, maxRetry = 2 * time.Millisecond, 250 * time.Millisecond
-	// maxMergedBatches limits the batches (ranges of offsets) of a request into which several writes are merged.
+	// maxMergedBatches limits the batches of a request into which several writes are merged.
 	maxMergedBatches = 4096
 )
 

@@ -5,8 +5,7 @@ import (
 	"iter"
 )
 
-// This file packs a Batch into a few bytes. A Batch is not a record batch: it is a range of offsets with the same delivery state
-// and delivery count. The encoding is used in memory and between brokers, but not in the log.
+// This file packs a Batch into a few bytes. The encoding is used in memory and between brokers, but not in the log.
 //
 // The first byte, the head, has the state, the flags below, and a small delivery count. Up to four varints follow, each only if
 // the head announces it: the gap, the length minus 1, the count and the detail. The detail of an available batch is the time at

@@ -45,10 +45,6 @@ type Config struct {
 
 // Coordinator is the share coordinator. It stores the delivery states of share-partitions in those partitions of
 // __share_group_state that this broker leads. Safe for concurrent use.
-//
-// Each share-partition has a state machine (the type machine). A coordinator.Runtime holds each state machine in an entry, loads
-// it from the log, and writes its records. A snapshot stores a whole state, in several parts if it is large. A state machine
-// needs the log only from its newest snapshot on.
 type Coordinator struct {
 	coordinator.Service // the same runtime as in the field states; it provides RoleChanged and the other methods for the broker
 
@@ -144,9 +140,9 @@ func (c *Coordinator) handle(name string, r *Request) {
 		return
 	}
 	var fx effects
-	m, now := e.Begin() // locks the state machine
+	m, now := e.Begin()
 	m.handle(now, r, &fx)
-	e.End(&fx) // unlocks it, and carries out its writes and actions; see do
+	e.End(&fx)
 }
 
 // entry returns the entry of the state machine that handles a request. It returns nil and no error if the

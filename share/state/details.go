@@ -6,8 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A Batch is a range of a share-partition's offsets that have the same delivery state. In Gracchus a batch can have one "detail"
-// that Kafka's format lacks:
+// In Gracchus a batch can have one "detail" that Kafka's format lacks:
 //
 //   - An Available batch can have a due time, before which it is not delivered again.
 //   - An Archiving batch, which waits for its dead letter, can have the cause why it was given up.
@@ -29,7 +28,6 @@ type details struct {
 	dueMS   int64  // the previous due time
 }
 
-// add adds the next batch.
 func (d *details) add(b Batch) {
 	var value int64
 	switch {

@@ -9,8 +9,7 @@ import (
 // This file handles a failed write of a share-partition's state machine to the coordinator's log. The write has not changed the
 // state in memory, but its records may be in the log nevertheless. A later load of the log would then build a different state.
 //
-// The remedy depends on whether the state is "large": too large for one record, so that its snapshots are written in "parts"
-// (m.unfinishedSnapshot tracks them).
+// The remedy depends on whether the state is large.
 //
 //   - If the state is not large, m.logMayDiffer makes the next write store the whole state, which overrides the failed write.
 //   - A part is tried again after a pause.

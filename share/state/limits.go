@@ -2,10 +2,6 @@ package state
 
 import "slices"
 
-// The share coordinator keeps a "state" for each share-partition: a list of "batches", which are ranges of offsets with their
-// delivery states. The share-partition's leader writes changes to it. A machine is the state machine of one state, and m.room says
-// how much memory the coordinator has left.
-//
 // This file limits the size of states. A state that nears its limit is "full": the leader is told to deliver no new
 // records. At the limit, the coordinator refuses writes that only add new records (see mayGrow). It still accepts those
 // that may finish records, so a state can exceed its limit.

@@ -8,9 +8,8 @@ import (
 
 // loader builds the state machines of one partition of __share_group_state, one for each share-partition.
 //
-// The log has a snapshot record for each share-partition, followed by update records. Both list "batches": ranges of offsets
-// with their delivery states. A large snapshot is written in parts. Its first part is a snapshot record without batches. Its later
-// parts are update records, which repeat the state's batches. For example:
+// A first part is a snapshot record without batches. The later parts are update records, which repeat the state's batches. For
+// example:
 //
 //	offset:  0         1       2           3       4            5
 //	record:  snapshot  update  first part  update  middle part  last part
@@ -27,13 +26,13 @@ func newLoader(l *limits) *loader {
 }
 
 // Add implements coordinator.Loader. It applies one record to the state of its share-partition. r.BatchOffset is an offset in the
-// coordinator's log, and has nothing to do with the batches of a state.
+// coordinator's log, not in the share-partition.
 func (l *loader) Add(r coordinator.Record) error {
 	recordType, key, err := parseKey(r.Key)
 	if err != nil {
 		return err
 	}
-	if r.Value == nil { // a tombstone
+	if r.Value == nil {
 		delete(l.machines, key)
 		return nil
 	}

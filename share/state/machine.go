@@ -8,12 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/coordinator"
 )
 
-// This file has the share coordinator's state machine for one share-partition. Its methods do no I/O: they add writes and actions
-// to fx, and the runtime of package coordinator carries them out.
-//
-// A state is a start offset and a list of "batches": ranges of offsets with the same delivery state. The coordinator's log has a
-// snapshot of the state, followed by updates; snapshot.go decides when a new snapshot is written. A "large" state has too many
-// batches for one record, so its snapshot is written in several "parts", between the writes of requests (parts.go).
+// This file has the share coordinator's state machine for one share-partition.
 //
 // machine_requests.go handles the requests, and machine_writes.go the results of writes.
 

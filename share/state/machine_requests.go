@@ -7,21 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// This file handles the requests to the share coordinator's state machine of one share-partition. The state has a start offset and
-// "batches": ranges of offsets with the same delivery state. The methods do no I/O, but add writes and responses to fx.
-//
-// A write that has failed may be in the coordinator's log nevertheless. One of two fields then makes the log agree with the memory again:
-//
-//   - m.logMayDiffer is for a state that fits into one record. The next write stores the whole state, and so overrides the failed one.
-//   - m.writeToRepeat is for a larger state whose deletion or replacement has failed. That write is repeated before any other.
-
 // maxWaiting is the number of requests that may wait for the write of one share-partition.
 const maxWaiting = 256
 
 // handle takes a valid request. While a write is in flight, the requests that may write have to wait.
 func (m *machine) handle(now time.Time, r *Request, fx *effects) {
 	switch {
-	case m.dead: // the state machine is being removed, so the request must look up its key again
+	case m.dead:
 		fx.Do(action{kind: lookUpAgain, request: r})
 	case m.pending == nil || r.writesNothing():
 		m.begin(now, r, fx)
@@ -140,7 +132,7 @@ func (m *machine) respond(r *Request, fx *effects) {
 	fx.Do(action{kind: sendResponse, request: r, result: result})
 }
 
-// addBatches puts the state's batches into the result of a read. A leader reads a long list in "pages", with one request for each.
+// addBatches puts the state's batches into the result of a read. A leader reads a long list in pages.
 func (m *machine) addBatches(r *Request, result *Result) {
 	isLong := m.batches.packed != nil // only a long list is kept in the compact encoding
 	switch {

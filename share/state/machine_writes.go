@@ -7,15 +7,12 @@ import (
 	"github.com/gracchus-mq/gracchus/coordinator"
 )
 
-// The share coordinator's state machine for a share-partition has one write in flight at a time. Its state in memory changes only
-// when that write is durable.
-//
-// The log has a snapshot of the state, followed by updates. A write is one of these:
+// A write of a share-partition's state machine is one of these:
 //
 //   - an update, a snapshot of the existing state, or a snapshot and then an update;
 //   - a replacement, which is the snapshot of a new state;
 //   - a tombstone, which deletes the state;
-//   - one "part" of a snapshot that is too large for one record. The parts are written between the writes of requests.
+//   - one part of a snapshot. The parts are written between the writes of requests.
 
 func (m *machine) startWrite(w *write, now time.Time, fx *effects) {
 	w.key = m.key
@@ -108,5 +105,5 @@ func (m *machine) applyLoggedUpdate(u Update) {
 // applyAndPack applies the batches and offsets of an update, a snapshot or a part to the state in memory.
 func (m *machine) applyAndPack(u Update) {
 	m.stored.apply(u)
-	m.batches.fit(m.limits.packAbove) // packs a long list into a compact encoding, or unpacks a short one
+	m.batches.fit(m.limits.packAbove)
 }

@@ -7,11 +7,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// This file keeps the log of __share_group_state short. Each share-partition has a "state" there: a snapshot, followed by
-// updates. The log's start can move only up to the oldest snapshot that is still needed. A "rewrite" gives a state a new snapshot,
-// so that its old one no longer holds the log's start back.
-//
-// The size of a state is its number of "batches", which are ranges of offsets. The snapshot of a large state takes several records.
+// This file keeps the log of __share_group_state short. The log's start can move only up to the oldest snapshot that is still
+// needed.
 
 // maintain periodically deletes the states of deleted topics and rewrites old snapshots, until ctx ends. Both let the
 // start of the log move forward.
@@ -35,7 +32,7 @@ func (c *Coordinator) rewriteOld(p *partition) {
 	usualMaxAge := c.maxSnapshotAge(entries)
 	for _, e := range entries {
 		var fx effects
-		m, now := e.Begin() // locks the entry's state machine; End unlocks it, and carries out the writes in fx
+		m, now := e.Begin()
 		maxAge := usualMaxAge
 		if m.isLarge() { // rewriting a large state is expensive, so its snapshot may be some records older
 			const batchesPerExtraRecord = 16
@@ -92,7 +89,7 @@ func (m *machine) rewriteIfSnapshotsPileUp(now time.Time, otherSnapshot finished
 	// Rewrites should cost little compared with the snapshots that cause them. One large snapshot can cause a rewrite of every state,
 	// so the pile must outweigh the fixed cost of them all, plus twice this state's size. For example, among 1,000 states, one with 50
 	// batches is rewritten when 16,100 batches have piled up.
-	const fixedCostInBatches = 16 // an estimate of what one rewrite costs apart from its batches
+	const fixedCostInBatches = 16
 	threshold := fixedCostInBatches*stateCount + 2*m.batches.count
 	if m.sinceSnapshot.otherStatesBatches >= threshold {
 		m.rewrite(now, fx)

@@ -7,7 +7,7 @@ import (
 )
 
 // An "orphan" is the state of a share-partition whose topic has been deleted. This file finds out which topics have states, and
-// deletes the orphans. c.states has an entry for each state. Locking an entry returns its state machine, whose key names the topic.
+// deletes the orphans.
 
 // DeleteOrphans deletes the states of topics that no longer exist. It asks ZooKeeper, because this broker may have
 // missed a deletion, and may not know all topics yet.

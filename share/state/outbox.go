@@ -12,8 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// A Request reads or changes the state of one share-partition. The Requests that travel in one Kafka request are a "bundle". A state
-// consists of "batches", which are ranges of offsets. A large state is read in several requests, one "page" at a time.
+// The Requests that travel in one Kafka request are a "bundle".
 
 const (
 	// maxSent limits the size of a bundle, counted in partitions plus batches.

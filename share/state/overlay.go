@@ -1,7 +1,7 @@
 package state
 
-// overlay lays b over the sorted batches old, and appends the resulting batches to dst. A Batch is a range of offsets with one delivery
-// state. Offsets in a final state (acknowledged or archived) keep it, unless b is final too. For example:
+// overlay lays b over the sorted batches old, and appends the resulting batches to dst. Offsets in a final state keep it, unless b is
+// final too. For example:
 //
 //	old      0-4 available, 5-6 acknowledged
 //	b        3-9 archiving

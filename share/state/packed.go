@@ -6,8 +6,7 @@ import (
 	"sort"
 )
 
-// The state of a share-partition is a sorted list of batches. A Batch is a range of offsets with the same delivery state, and
-// not a batch of records. This file keeps a long list in little memory.
+// This file keeps a long list of batches in little memory.
 //
 // A coder packs each batch into a few bytes, and stores its start as the gap after the previous batch. Packed batches can therefore
 // only be read in order. To keep that cheap, the list is divided into small chunks, each of which can be read by itself.

@@ -4,8 +4,8 @@ import (
 	"slices"
 )
 
-// This file splits and joins the chunks of a packedList. A chunk has the bytes of some packed batches, which are ranges of offsets. The
-// start of each batch is stored as the gap after its predecessor, so a batch that gets another predecessor must be packed again.
+// This file splits and joins the chunks of a packedList. A chunk has the bytes of some packed batches. The start of each batch is
+// stored as the gap after its predecessor, so a batch that gets another predecessor must be packed again.
 
 // maxChunkBytes is the size of the data above which a chunk is split.
 const maxChunkBytes = 320

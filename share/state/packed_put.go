@@ -1,7 +1,7 @@
 package state
 
-// This file changes the batches of a packedList. A Batch is a range of offsets with the same delivery state. The list keeps them packed,
-// in small chunks of bytes. The chunks are grouped in branches, and a place names a chunk by its branch and its index there.
+// This file changes the batches of a packedList. The list keeps them packed, in small chunks of bytes. The chunks are grouped in
+// branches, and a place names a chunk by its branch and its index there.
 //
 // The start of a packed batch is stored as a gap: after 10-19, the batch 25-29 has the gap 5, counted from the "gap base" 20. So a batch
 // must be packed again when its predecessor changes. The gap base of a chunk's first batch is chunk.first.

@@ -13,8 +13,7 @@ import (
 // is large and no request keeps the coordinator busy for long. The coordinator makes the pages (pageFrom), and its client
 // collects them (pagedRead).
 //
-// A state is a list of batches: ranges of offsets with the same delivery state. A coder packs consecutive batches into bytes.
-// coder.gapBase is the offset after the last batch that was packed or unpacked.
+// A coder packs consecutive batches into bytes. coder.gapBase is the offset after the last batch that was packed or unpacked.
 
 // pageTag is a tagged field that Gracchus adds to each partition in ReadShareGroupState. In the request it has the offset at which the
 // page should begin. In the response it has the page.
@@ -74,7 +73,7 @@ func parsePage(field []byte) (p page, ok bool) {
 			return page{}, false
 		}
 	}
-	if p.next == 0 { // it is the last page
+	if p.next == 0 {
 		return p, true
 	}
 	return p, p.next == c.gapBase // the next page must begin where this one ends
@@ -110,7 +109,7 @@ func (r *pagedRead) add(result *Result) (needsRequest bool) {
 	}
 	p := result.pages[0]
 	switch {
-	case p.next == 0: // the last page
+	case p.next == 0:
 		result.pages = append(r.pages, p)
 	case p.next <= r.next: // the page makes no progress, so the read would never end
 		*result = Result{Err: errResponse}
@@ -124,7 +123,7 @@ func (r *pagedRead) add(result *Result) (needsRequest bool) {
 
 // isOutdatedBy reports whether a result shows that the state was changed or replaced after the first page.
 func (r *pagedRead) isOutdatedBy(result *Result) bool {
-	if r.next == 0 { // the read has no page yet
+	if r.next == 0 {
 		return false
 	}
 	if result.Err != nil {

@@ -2,15 +2,10 @@ package state
 
 import "time"
 
-// The share coordinator stores the state of a share-partition in its log, as a snapshot record followed by update records. A state
-// is a list of "batches": ranges of the share-partition's offsets with their delivery states. Each share-partition has a state
-// machine, of the type machine. It has one write in flight at a time (m.pending), and puts what the coordinator must do into fx.
-//
-// A "large" state has too many batches for one record. This file writes its snapshot in several parts.
-// The first part is a snapshot record without batches.
-// The other parts are update records that repeat the present batches, in the order of their offsets. Parts alternate
-// with the ordinary updates. Once the last part is durable, the records from the first part on have the whole state:
-// each batch is in a part, or in an update since the first part.
+// This file writes the snapshot of a large state in parts. The first part is a snapshot record without batches. The other parts
+// are update records that repeat the present batches, in the order of their offsets. Parts alternate with the ordinary updates.
+// Once the last part is durable, the records from the first part on have the whole state: each batch is in a part, or in an update
+// since the first part.
 
 // partTag is a tagged field that Gracchus adds to a record. Its value is one byte of the type part.
 const partTag = 10_003

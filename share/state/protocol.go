@@ -14,7 +14,7 @@ import (
 // Gracchus extends the requests and responses with three tagged fields:
 //
 //   - flagTag is described below.
-//   - pageTag lets a large state be read in "pages", with one request for each.
+//   - pageTag lets a large state be read in pages.
 //   - detailsTag has the fields of a Batch that Kafka lacks. setDetails writes it, and readDetails copies it into the batches.
 
 // flagTag is a tagged field without content. Its meaning depends on its place, and it has a name for each.

@@ -12,13 +12,7 @@ import (
 )
 
 // This file is the sender's side of Kafka's requests to the share coordinator (API keys 83 to 87). Our Request is about one
-// share-partition, whereas a Kafka request has one group and many partitions. Gracchus's additions travel in tagged fields:
-//
-//   - guardedTag (Request.Guarded) asks for stricter checks, so that a late initialization or write cannot damage a newer state.
-//   - resetTag turns a request for summaries into OpReset, for which Kafka has no request. It tells a partition's leader that the
-//     state was replaced or deleted.
-//   - fullTag (Result.Full) tells the leader that the state is near its size or memory limit.
-//   - pageTag lets a large state be read in pages, with one request for each.
+// share-partition, whereas a Kafka request has one group and many partitions. protocol.go describes the tagged fields.
 
 // encodeRequest combines requests into one Kafka request. They must agree in their group and in the fields Op and Guarded. It
 // sorts the slice by topic.
@@ -72,7 +66,7 @@ func encodeInitialize(r *Request) initializePartition {
 
 func encodeRead(r *Request) readPartition {
 	p := readPartition{Partition: r.Key.Partition, LeaderEpoch: r.LeaderEpoch}
-	if r.paged { // a large state may come in pages, with one request for each
+	if r.paged {
 		p.UnknownTags.Set(pageTag, binary.AppendVarint(nil, r.pageOffset))
 	}
 	return p
@@ -94,7 +88,7 @@ func encodeWrite(r *Request) writePartition {
 			DeliveryCount: b.Count,
 		})
 	}
-	setDetails(&p.UnknownTags, r.Batches) // the fields of a Batch that Kafka lacks
+	setDetails(&p.UnknownTags, r.Batches)
 	return p
 }
 
@@ -111,7 +105,6 @@ type address struct {
 	partition int32
 }
 
-// decodeResponse returns the results in a response to encodeRequest.
 func decodeResponse(resp kmsg.Response) map[address]Result {
 	results := map[address]Result{}
 	switch resp := resp.(type) {

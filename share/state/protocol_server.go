@@ -5,13 +5,7 @@ import (
 )
 
 // This file is the receiver's side of Kafka's requests to the share coordinator (API keys 83 to 87). Our Request is about one
-// share-partition, whereas a Kafka request has one group and many partitions. Gracchus's additions travel in tagged fields:
-//
-//   - guardedTag (Request.Guarded) asks for stricter checks, so that a late initialization or write cannot damage a newer state.
-//   - resetTag turns a request for summaries into OpReset, for which Kafka has no request. It tells a partition's leader that the
-//     state was replaced or deleted.
-//   - fullTag (Result.Full) tells the leader that the state is near its size or memory limit.
-//   - pageTag lets a large state be read in pages, with one request for each.
+// share-partition, whereas a Kafka request has one group and many partitions. protocol.go describes the tagged fields.
 
 // DecodeRequest returns a Request for each partition of one of Kafka's requests 83 to 87. The caller
 // sets the callback Respond of each.
@@ -28,7 +22,7 @@ func DecodeRequest(req kmsg.Request) (requests []*Request) {
 		for id, p := range allPartitions(req.Topics) {
 			key := Key{Group: req.GroupID, TopicID: id, Partition: p.Partition}
 			r := &Request{Op: OpRead, Key: key, Update: Update{LeaderEpoch: p.LeaderEpoch}}
-			if field, paged := taggedField(&p.UnknownTags, pageTag); paged { // the sender reads a large state with several requests
+			if field, paged := taggedField(&p.UnknownTags, pageTag); paged {
 				r.paged = true
 				r.pageOffset = parsePageOffset(field)
 				r.malformed = r.pageOffset < 0
@@ -43,7 +37,7 @@ func DecodeRequest(req kmsg.Request) (requests []*Request) {
 				batch := Batch{First: b.FirstOffset, Last: b.LastOffset, State: DeliveryState(b.DeliveryState), Count: b.DeliveryCount}
 				u.Batches = append(u.Batches, batch)
 			}
-			wellFormed := readDetails(&p.UnknownTags, u.Batches) // adds the fields of a Batch that Kafka lacks
+			wellFormed := readDetails(&p.UnknownTags, u.Batches)
 			key := Key{Group: req.GroupID, TopicID: id, Partition: p.Partition}
 			requests = append(requests, &Request{Op: OpWrite, Key: key, Guarded: guarded, Update: u, malformed: !wellFormed})
 		}

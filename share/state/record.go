@@ -10,8 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// This file encodes and parses the records of __share_group_state, in Kafka's format. The state of a share-partition is stored as
-// a snapshot record, followed by update records. Both list "batches": ranges of offsets with the same delivery state and count.
+// This file encodes and parses the records of __share_group_state, in Kafka's format.
 //
 // Gracchus adds two tagged fields:
 //
@@ -62,7 +61,6 @@ func parseKey(b []byte) (recordType int16, k Key, err error) {
 	return recordType, k, nil
 }
 
-// appendSnapshot appends the value of a snapshot record.
 func appendSnapshot(dst []byte, h header, batches *batchList, complete int32) []byte {
 	const roomForHeader = 64
 	dst = slices.Grow(dst, roomForHeader+batches.count*batchRecordBytes)

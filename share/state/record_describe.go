@@ -2,9 +2,8 @@ package state
 
 import "strconv"
 
-// DescribeRecord returns what a record of __share_group_state says, as values for JSON. The described value is nil
-// for a tombstone. A record is a snapshot of a share-partition's state, or an update of it. Both list batches, which here are
-// ranges of offsets with the same delivery state.
+// DescribeRecord returns what a record of __share_group_state says, as values for JSON. The described value is nil for a
+// tombstone.
 func DescribeRecord(key, value []byte) (describedKey, describedValue map[string]any, err error) {
 	recordType, k, err := parseKey(key)
 	if err != nil {
@@ -43,7 +42,7 @@ func DescribeRecord(key, value []byte) (describedKey, describedValue map[string]
 		describedValue["createdMs"] = h.createdMS
 		describedValue["writtenMs"] = h.writtenMS
 	}
-	if h.part != noPart { // a large snapshot is written as several records, its parts
+	if h.part != noPart {
 		describedValue["part"] = nameOf(h.part, "", "first", "middle", "last")
 	}
 	return describedKey, describedValue, nil

@@ -10,8 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// The state of a share-partition has a start offset and "batches": ranges of offsets with the same delivery state and count.
-
 // Op is what a request does with the state of a share-partition.
 type Op int8
 

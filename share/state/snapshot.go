@@ -2,12 +2,9 @@ package state
 
 import "time"
 
-// This file decides when the state machine of a share-partition writes a snapshot of its state to the coordinator's log. A state
-// is a list of "batches", which are ranges of offsets. The log has a snapshot of it, followed by updates; m.sinceSnapshot counts them.
-// The snapshot of a "large" state, one with very many batches, is split into several records, its parts (parts.go).
+// This file decides when the state machine of a share-partition writes a snapshot of its state to the coordinator's log.
 //
-// A regular snapshot is due after many updates. The coordinator can also ask for an earlier one, a "rewrite". It does so to delete
-// the start of its log, or to correct the log after a failed write.
+// A regular snapshot is due after many updates. A rewrite comes earlier.
 
 // snapshotIsDue reports whether a state that is not large should write a snapshot with its next update. A state with more batches
 // waits for more updates, so that the work for each update does not depend on the size of the state.
@@ -62,7 +59,6 @@ func (m *machine) resetSnapshotSchedule() {
 	m.snapshotRequested = false
 }
 
-// nextHeader returns the header of the next snapshot.
 func (m *machine) nextHeader(now time.Time) header {
 	h := m.header
 	h.snapshotEpoch++
@@ -70,7 +66,6 @@ func (m *machine) nextHeader(now time.Time) header {
 	return h
 }
 
-// encodeSnapshot returns the value of the next snapshot record.
 func (m *machine) encodeSnapshot(now time.Time) []byte {
 	return appendSnapshot(nil, m.nextHeader(now), &m.batches, m.completeCount())
 }

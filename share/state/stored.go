@@ -4,9 +4,6 @@ import (
 	"math"
 )
 
-// The share coordinator's log has the state of a share-partition as a snapshot record, followed by update records. Both list "batches":
-// ranges of offsets with the same delivery state and count.
-
 // stored is the state of a share-partition that follows from its records.
 type stored struct {
 	header
@@ -25,7 +22,6 @@ type header struct {
 // epochNeverRead is the leader epoch of a newly initialized state, which the leader of its partition has not read yet.
 const epochNeverRead int32 = -1
 
-// apply applies an update.
 func (s *stored) apply(u Update) {
 	s.leaderEpoch = max(s.leaderEpoch, u.LeaderEpoch)
 	s.startOffset = max(s.startOffset, u.StartOffset)

@@ -13,7 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// Key names a share-partition: one partition, as one share group consumes it.
+// Key names a share-partition.
 type Key struct {
 	Group     string
 	TopicID   protocol.TopicID
@@ -46,7 +46,7 @@ const (
 	Available    DeliveryState = 0
 	Acquired     DeliveryState = 1 // the partition's leader keeps it only in memory, and does not write it
 	Acknowledged DeliveryState = 2
-	Archiving    DeliveryState = 3 // it has failed for good, but is not copied to the dead-letter topic yet
+	Archiving    DeliveryState = 3 // it has failed for good, but its dead letter is not written yet
 	Archived     DeliveryState = 4
 )
 
@@ -63,11 +63,9 @@ type Batch struct {
 	DueMS int64 // the Unix time at which the back-off of an available batch ends; 0 without a back-off
 }
 
-// Cause says why a record gets a dead letter, which is a copy of the failed record in another topic. The numbers are
-// stored, so they must not change.
+// Cause says why a record gets a dead letter. The numbers are stored, so they must not change.
 type Cause int8
 
-// The causes of dead letters.
 const (
 	UnknownCause  Cause = 0
 	Rejected      Cause = 1
@@ -87,7 +85,7 @@ type State struct {
 	// Batches are sorted, do not overlap, and begin at StartOffset or later. An offset in no batch is available, and has a
 	// delivery count of 0. A large state has its batches in pages, and Batches is then empty. The method All works in both cases.
 	Batches []Batch
-	// pages has the batches of a large state in packed form. A page is the part that one request to the coordinator reads.
+	// pages has the batches of a large state in packed form.
 	pages []page
 }
 
@@ -100,7 +98,7 @@ func (s State) All() iter.Seq[Batch] {
 			}
 		}
 		for _, p := range s.pages {
-			unpacker := coder{dueBase: p.dueBase} // the due times in a page are relative to dueBase
+			unpacker := coder{dueBase: p.dueBase}
 			for b := range unpacker.batches(p.data) {
 				if !yield(b) {
 					return
@@ -155,7 +153,7 @@ func (s Summary) mayCountGap(gaps record.Gaps) bool {
 // partition, or the state was deleted. It wraps kerr.InvalidRequest.
 var ErrNotInitialized = apierror.New(kerr.InvalidRequest, "The share partition is not initialized.")
 
-// Stale reports whether an error means that the caller's copy of a state is out of date.
+// Stale reports whether an error means that the state that the caller has is out of date.
 func Stale(err error) bool {
 	return errors.Is(err, kerr.FencedLeaderEpoch) || errors.Is(err, kerr.FencedStateEpoch) || errors.Is(err, ErrNotInitialized)
 }

@@ -2,13 +2,7 @@ package state
 
 import "github.com/gracchus-mq/gracchus/coordinator"
 
-// The share coordinator stores the state of a share-partition as records in a log. A snapshot record has the whole state, an
-// update record has changes since, and a tombstone deletes the state. The Batches of an update are ranges of offsets with their states.
-//
 // A snapshot record either stores the present state again, so that older records can be deleted, or replaces it by a new state.
-//
-// A large state does not fit into one record. It is stored again by a series of writes, its "parts": first a snapshot record
-// without batches, and then update records that have the batches.
 
 // write has the records that a state machine appends at once: a tombstone, a snapshot, an update, or a snapshot and
 // then an update. It implements coordinator.Write, and does not change once it is queued.

@@ -69,7 +69,6 @@ func (c *Cache[O]) Get(key Key[O], start int64, maxDecompressed int, read func([
 	return b, nil
 }
 
-// find returns a cached batch and marks it as used, or returns nil.
 func (c *Cache[O]) find(key Key[O]) *Batch {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -131,7 +130,6 @@ func (c *Cache[O]) remove(e *entry[O]) {
 	c.bytes -= entryBytes + int64(e.batch.Bytes())
 }
 
-// sweep removes the idle batches.
 func (c *Cache[O]) sweep() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -6,12 +6,8 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// When a share group gives a record up, a "dead letter" for it is written to another topic. The Machine, which is the state machine
-// of one share-partition, does no I/O. It asks its caller to start a "writer", which repeats NextDeadLetters, the write, and
-// DeadLettersDone until nothing is left.
-//
-// m.queue has the states of the records. The machine can drop it and load it again, and it is nil meanwhile. Each load has a new
-// Generation, by which the machine recognizes results that belong to an earlier queue.
+// The Machine asks its caller to start a "writer" of dead letters, which repeats NextDeadLetters, the write, and DeadLettersDone
+// until nothing is left.
 
 // deadLetters is the state of the writer. There is at most one writer, and it keeps running when the queue is loaded again.
 type deadLetters struct {
@@ -42,12 +38,12 @@ func (m *Machine[F, A]) NextDeadLetters(limit int) (due []queue.DeadLetter, g Ge
 }
 
 // DeadLettersDone finishes records that NextDeadLetters has returned together with g. written is true if their dead letters were
-// written, and false if they were dropped. in has the current time and settings.
+// written, and false if they were dropped.
 func (m *Machine[F, A]) DeadLettersDone(g Generation, offsets []int64, written bool, in Input) {
 	if m.isCurrent(g) {
 		m.queue.Archive(offsets, written, in.Rules)
 	}
-	m.Step(in) // starts the work that is due now, such as storing the change
+	m.Step(in)
 }
 
 // DeadLettersBlocked records why dead letters cannot be written, so that the share-partition's status can show it. nil means that

@@ -2,10 +2,10 @@
 //
 // A [Machine] is a pure state machine: it has no lock, goroutine, clock or I/O. Each of its methods is an event. The
 // caller passes in an [Input] with the time, the settings and the offsets of the log. After each event it takes the
-// [Effects] and carries them out. Their results are further events.
+// [Effects] and carries them out. Their results are further events. Times are durations since any fixed moment.
 //
-// The "queue" (package queue) has the delivery states of the records. A "session" is the share session of a member that
-// fetches from the share-partition. The state machine adds what surrounds the queue:
+// Package share defines the words of share groups. But here, the "queue" (package queue) has the delivery states of the
+// records. The state machine adds what surrounds the queue:
 //
 //   - store.go loads the queue from the share coordinator, and writes its changes;
 //   - lease.go says how long the leader may deliver records without asking the share coordinator;

@@ -8,9 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// The state machine of a share-partition does no I/O. Each event gets an Input, and leaves Effects for the caller to carry out. The type
-// parameter F identifies a fetch, and A the acknowledgements of one request.
-
 // Input is what the machine knows of the outside at the time of an event.
 type Input struct {
 	Now   time.Duration // since any fixed moment

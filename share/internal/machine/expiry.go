@@ -1,7 +1,7 @@
 package machine
 
-// This file finishes the records of a share-partition that have exceeded their time to live. The state machine cannot read the
-// log, so this takes three steps: Oldest names offsets, the caller looks up their timestamps, and ExpireRecords gets the result.
+// This file finishes the records that have expired. The state machine cannot read the log, so this takes three steps: Oldest
+// names offsets, the caller looks up their timestamps, and ExpireRecords gets the result.
 
 // Oldest returns the lowest offsets whose records wait for a delivery: their first one, or a retry. These records expire first.
 func (m *Machine[F, A]) Oldest(in Input) Lookup {
@@ -10,9 +10,9 @@ func (m *Machine[F, A]) Oldest(in Input) Lookup {
 		return Lookup{}
 	}
 	return Lookup{
-		Candidates: m.queue.Oldest(end, in.Rules), // the offsets to look up
-		Start:      m.queue.Start(),               // the records below it are done
-		NewFrom:    m.queue.End(),                 // the records from here on were never delivered
+		Candidates: m.queue.Oldest(end, in.Rules),
+		Start:      m.queue.Start(),
+		NewFrom:    m.queue.End(),
 		LogEnd:     in.LogEnd,
 		generation: m.generation,
 	}
@@ -25,12 +25,11 @@ func (m *Machine[F, A]) ExpireRecords(lookup *Lookup, found Found, in Input) {
 		return
 	}
 	if in.Now >= m.lease.until {
-		// The lease is the time for which this leader may assume that it has not been replaced. It has ended, so first ask the
-		// share coordinator.
+		// The lease has ended, so first ask the share coordinator.
 		m.startCheck(in.Now, leaseEnded)
 		return
 	}
 	m.queue.ExpireRecords(found.Ranges, in.Rules, in.Now)
-	// In a queue that is ordered by key, later records of the same keys (successors) may have expired too. End them in the same write.
+	// In an ordered queue, successors may have expired too. End them in the same write.
 	m.queue.Keys().EndSuccessors(found.Ranges, found.Successors, in.Rules)
 }

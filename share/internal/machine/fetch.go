@@ -7,14 +7,11 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// This file has the events by which members fetch and acknowledge records. Machine is the state machine of one share-partition.
-// m.queue has the state of each record, and is nil until it is loaded from the share coordinator.
+// This file has the events by which members fetch and acknowledge records.
 //
 // The state machine does not read the log, so an acquisition has three steps: BeginAcquire names offsets, the caller looks them up
 // in the log, and EndAcquire locks the records that were found. These events start no write or load. The caller starts that work
 // afterwards, by calling Step.
-//
-// A leader delivers records only during its lease: a short time after the share coordinator has confirmed its leadership.
 
 // errNothingHeld answers an acknowledgement that comes while no queue is loaded.
 var errNothingHeld = apierror.New(kerr.InvalidRecordState,
@@ -69,10 +66,10 @@ func (m *Machine[F, A]) NextFetchOffset(in Input) (offset int64, ok bool, err er
 // Lookup asks the caller to look something up in the log: the records at the offsets in Ranges, or, if NeedsKeys is set, the
 // keys from KeysFrom on. The caller passes it back with the result.
 type Lookup struct {
-	queue.Candidates       // has Ranges, NeedsKeys and KeysFrom
-	Start            int64 // the records below it are done
-	NewFrom          int64 // the records from here on were never delivered
-	LogEnd           int64 // Input.LogEnd at that moment
+	queue.Candidates
+	Start   int64 // the records below it are done
+	NewFrom int64 // the records from here on were never delivered
+	LogEnd  int64 // Input.LogEnd at that moment
 	// RenewsLease means that Ranges is empty because the lease has expired. A request for a new confirmation has begun.
 	RenewsLease bool
 	// NeedsStep means that the queue has changes to write or must be loaded again. The caller must call Step, which starts that work.
@@ -115,9 +112,9 @@ const NoGap = -1
 // Found is what the log has at the offsets of a Lookup.
 type Found struct {
 	Ranges []queue.LogRange
-	// Successors matters only if the queue keeps the order of each key. If a record in Ranges has expired or was removed, the queue
-	// gives it up without a delivery. Successors has the next records of the same key that have expired or were removed too. The
-	// queue gives them up in the same write. See Machine.Successors.
+	// Successors matters only in an ordered queue. If a record in Ranges has expired or was removed, the queue gives it up without
+	// a delivery. Successors has the next records of the same key that have expired or were removed too. The queue gives them up in
+	// the same write. See Machine.Successors.
 	Successors []queue.LogRange
 	GapFrom    int64 // the offset from which the log has only a partial batch, or NoGap
 }
@@ -131,7 +128,7 @@ func (m *Machine[F, A]) EndAcquire(h queue.Holder, lookup *Lookup, found Found, 
 		return nil
 	}
 	deliveries := m.queue.Acquire(h, found.Ranges, in.Rules, in.Now)
-	m.queue.Keys().EndSuccessors(found.Ranges, found.Successors, in.Rules) // gives up found.Successors
+	m.queue.Keys().EndSuccessors(found.Ranges, found.Successors, in.Rules)
 	return deliveries
 }
 

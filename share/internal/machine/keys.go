@@ -2,11 +2,8 @@ package machine
 
 import "github.com/gracchus-mq/gracchus/share/internal/queue"
 
-// An ordered queue delivers the records of each key one at a time, so it must know the key of a record before it delivers it. The
-// state machine does not read the log. It names an offset in a Lookup, and the caller reads the keys from there and calls AddKeys.
-//
-// m.queue is nil until it is loaded from the share coordinator.
-// m.partialBatch is the range at the end of the log in which a read has found no whole batch.
+// An ordered queue must know the key of a record before it delivers it. The state machine does not read the log. It names an
+// offset in a Lookup, and the caller reads the keys from there and calls AddKeys.
 
 // KeysWanted lets the caller read keys in advance, outside of a fetch. The result has NeedsKeys and KeysFrom, and offers no records.
 // It asks for keys until the queue knows those of about wantedKeys undelivered records. It also works while the queue is paused.
@@ -30,7 +27,7 @@ func (m *Machine[F, A]) AddKeys(lookup *Lookup, runs []queue.KeyRun, in Input) {
 	switch {
 	case len(runs) == 0:
 		m.partialBatch = partialBatch{lookup.KeysFrom, lookup.LogEnd}
-	case m.isCurrent(lookup.generation): // the queue has not been dropped or loaded again since the lookup
+	case m.isCurrent(lookup.generation):
 		m.queue.Keys().AddKeys(runs, in.Rules)
 		m.setBytes(m.queue.Bytes()) // the next read must see the memory limit
 	}

@@ -6,14 +6,6 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// A Machine is the state machine of a share-partition on its leader. It loads the share-partition's state from the share
-// coordinator into m.queue, and delivers records from there. It does no I/O: its caller sends the requests and runs the timers
-// for it. All times are durations since some fixed moment. The type parameter F identifies a fetch, and A the acknowledgements of
-// one request.
-//
-// This file has the lease, which keeps a replaced leader from delivering records for long. When the lease has ended,
-// the leader sends a check: a request that asks the share coordinator whether the leader's epochs are still valid.
-
 // leaseDuration is how long a leader delivers records after the share coordinator has accepted its epochs.
 // A leader that was stalled or cut off may have a successor, whose members have finished these records.
 const leaseDuration = time.Second
@@ -66,7 +58,6 @@ func (m *Machine[F, A]) Validate(in Input) {
 	}
 }
 
-// startCheck puts the request for a check into m.effects.
 func (m *Machine[F, A]) startCheck(now time.Duration, reason checkReason) {
 	m.lease.checksInFlight++
 	m.lease.wait.requestBegan(now)
@@ -99,7 +90,7 @@ func (m *Machine[F, A]) CheckDone(t Token[A], err error, in Input) {
 // endCheckBackoff ends the back-off after a failed check, or asks for a tick at its end.
 func (m *Machine[F, A]) endCheckBackoff(now time.Duration) {
 	switch {
-	case m.lease.backoffUntil == 0: // there is no back-off
+	case m.lease.backoffUntil == 0:
 	case now < m.lease.backoffUntil:
 		m.tickAt(m.lease.backoffUntil)
 	default:

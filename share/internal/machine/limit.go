@@ -8,10 +8,8 @@ import (
 
 // This file keeps a queue from taking new records while its broker or its share coordinator is short of memory.
 //
-// The queue is the delivery state of one share-partition. It covers the offsets from Start up to End. New records are those
-// from End on, which were never delivered. Taking them makes the state larger, both here and at the coordinator, which stores it.
-// A check is a request to the coordinator that writes nothing. The response to each write or check says whether the coordinator
-// is full.
+// New records are those that were never delivered. Taking them makes the state larger, both here and at the coordinator, which
+// stores it. The response to each write or check says whether the coordinator is full.
 
 const (
 	// smallQueue is the memory that a queue is allowed to use even if the broker's limit is exceeded, so that each

@@ -3,8 +3,7 @@ package machine
 import "time"
 
 // This file handles lost records: those that retention or DeleteRecords removes from the log before the share group is done
-// with them. The state machine of a share-partition does no I/O itself. It leaves requests for its caller in m.effects: here a
-// log line about the lost records, or a tick, which is a call at a later time. Times are durations since a fixed moment.
+// with them.
 
 // LossLogInterval is the least time between two log lines about the lost records of a share-partition.
 const LossLogInterval = time.Minute
@@ -23,8 +22,8 @@ func (l *losses) take() int64 {
 	return n
 }
 
-// followLogStart makes the queue, which has the delivery states of the records, give up those below the log start offset. If
-// that loses records, it asks for a tick at which reportLosses can report them.
+// followLogStart makes the queue give up the records below the log start offset. If that loses records, it asks for a tick at
+// which reportLosses can report them.
 func (m *Machine[F, A]) followLogStart(in Input) {
 	n := m.queue.FollowLogStart(in.LogStart, in.Rules)
 	if n > 0 {
@@ -38,7 +37,7 @@ func (m *Machine[F, A]) followLogStart(in Input) {
 // when the next one is allowed.
 func (m *Machine[F, A]) reportLosses(now time.Duration) {
 	switch {
-	case m.losses.unlogged == 0: // nothing to report
+	case m.losses.unlogged == 0:
 	case now < m.losses.logAfter:
 		m.tickAt(m.losses.logAfter)
 	default:

@@ -6,12 +6,11 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// Machine is a share-partition on its leader, as a pure state machine. Each exported method is an event, which leaves [Effects] for the
-// caller to carry out. It is not safe for concurrent use.
+// Machine is a share-partition on its leader, as a pure state machine. It is not safe for concurrent use.
 //
 // F identifies a fetch, and A the acknowledgements of one request. The machine only hands them back.
 type Machine[F comparable, A any] struct {
-	queue      *queue.Queue // the delivery states of the records; nil while they load, and after the close
+	queue      *queue.Queue // nil while they load, and after the close
 	origin     queue.Origin // returns the wall-clock time at which Input.Now was 0, because the stored state has Unix times
 	generation Generation   // grows each time that the queue is dropped
 	closeErr   error        // why the share-partition has closed, or nil
@@ -20,11 +19,11 @@ type Machine[F comparable, A any] struct {
 	sessions    int           // how many sessions are attached
 	unusedSince time.Duration // without sessions, the share-partition closes KeepUnused after this time
 
-	store        store[A]     // the loads from the share coordinator, and the writes to it
-	lease        lease        // how long this leader may deliver records before it asks the coordinator whether it still leads
-	waiters      waiters[F]   // the fetches that wait for records
-	letters      deadLetters  // the copying of failed records to the dead letter topic
-	losses       losses       // counts lost records, which the log has deleted before the group was done with them
+	store        store[A] // the loads from the share coordinator, and the writes to it
+	lease        lease
+	waiters      waiters[F]
+	letters      deadLetters // the writer of dead letters
+	losses       losses
 	limits       limits       // whether the coordinator is too full to store a larger state
 	partialBatch partialBatch // a range at the end of the log in which a fetch has found no whole batch
 
@@ -44,8 +43,8 @@ func (m *Machine[F, A]) Step(in Input) {
 	if m.queue == nil {
 		return
 	}
-	// A group can ask that records with the same key are delivered in order. If it has turned that on or off, the queue must be
-	// loaded again. The reload waits until all changes are stored.
+	// If the group has turned the order by key on or off, the queue must be loaded again. The reload waits until all changes
+	// are stored.
 	if m.orderChanged(in) && !m.queue.NeedsWrite() && !m.queue.Writing() {
 		m.Reload(in)
 		return
@@ -54,7 +53,7 @@ func (m *Machine[F, A]) Step(in Input) {
 	m.setBytes(m.queue.Bytes())
 	m.startDeadLetters()
 	m.startWrite(in)
-	m.checkRoom(in.Now) // if the share coordinator was full, asks whether it has room again
+	m.checkRoom(in.Now)
 	m.tickAt(m.queue.Deadline())
 	if m.sessions == 0 {
 		m.tickAt(m.unusedSince + KeepUnused)
@@ -89,7 +88,7 @@ func (m *Machine[F, A]) Close(err error) {
 	m.dropQueue(err)
 	m.effects.Closed = err
 	m.effects.RetryAll = m.waiters.all()
-	m.effects.Lost += m.losses.take() // the lost records that no log line has reported yet
+	m.effects.Lost += m.losses.take()
 }
 
 // dropQueue forgets the queue. The acknowledgements that wait for the next write get err.

@@ -2,12 +2,8 @@ package machine
 
 import "github.com/gracchus-mq/gracchus/share/internal/queue"
 
-// In an ordered queue, a record waits until all earlier records with its key are finished. Some records are "undeliverable":
-// they have expired, or compaction has removed them. This file has the events with which the queue skips such records, so that
-// they do not hold up their keys. It skips them even during their "back-off": the wait before the retry of a failed record.
-//
-// The Machine does no I/O. It returns offsets, the caller looks them up in the log, and a later event brings the result. The queue
-// may have been loaded anew in between. So a Lookup remembers the queue's generation, and isCurrent detects an outdated one.
+// In an ordered queue, some records are "undeliverable": they have expired, or compaction has removed them. This file has the
+// events with which the queue skips such records, so that they do not hold up their keys, even during a back-off.
 
 // Successors takes ranges that the caller has looked up in the log. It returns the offsets that wait behind the undeliverable records
 // among them, because they have the same keys. These may have expired or been removed too. The caller looks them up as well, and
@@ -38,5 +34,5 @@ func (m *Machine[F, A]) MarkRemoved(lookup *Lookup, removed []queue.Range, in In
 	if m.isCurrent(lookup.generation) {
 		m.queue.Keys().MarkRemoved(removed)
 	}
-	m.Step(in) // starts the work that is due now, such as waking a fetch
+	m.Step(in)
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// This file has the queries of Machine, the state machine of one share-partition. Its queue has the state of each record.
-// A query that gets an Input first brings the queue up to date: the queue gives up the records that the log has deleted, and
-// ends the locks and back-offs that have expired. That can call for further work, such as a write, which Step then starts.
+// This file has the queries of Machine. A query that gets an Input first brings the queue up to date: the queue gives up the
+// records that the log has deleted, and ends the locks and back-offs that have expired. That can call for further work, such as
+// a write, which Step then starts.
 
 // Report is the state of a share-partition at one moment.
 type Report struct {
@@ -78,8 +78,7 @@ func (m *Machine[F, A]) Jobs(from int64, limit int, keep func(queue.JobState) bo
 	return m.queue.Jobs(from, in.LogEnd, limit, keep)
 }
 
-// BlockingKeys returns the keys that block the most records, at most limit of them, in descending order. In a queue that keeps
-// the order of each key, an unfinished record blocks the later records with its key.
+// BlockingKeys returns the keys that block the most records, at most limit of them, in descending order.
 func (m *Machine[F, A]) BlockingKeys(limit int) []queue.BlockingKey {
 	if m.queue == nil {
 		return nil

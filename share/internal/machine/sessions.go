@@ -49,7 +49,6 @@ func (m *Machine[F, A]) isIdle() bool {
 	n := m.queue.Counts()
 	awaitsRetryOrDeadLetter := n.Waiting+n.Archiving != 0
 	hasUnstoredChanges := m.queue.NeedsWrite() || m.queue.Writing()
-	// HasAbandonedFirst means that a member has stopped without finishing the very first record that it got. Such a record may make
-	// every member fail. This suspicion is not stored, so a reload would lose it.
+	// An abandoned record may make every member fail. This suspicion is not stored, so a reload would lose it.
 	return !awaitsRetryOrDeadLetter && !m.queue.HasAbandonedFirst() && !hasUnstoredChanges
 }

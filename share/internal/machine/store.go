@@ -12,15 +12,9 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// The "queue" is the delivery state of a share-partition. This file loads it from the share coordinator, and writes its changes there.
+// This file loads the queue from the share coordinator, and writes its changes there.
 //
-// The state machine does no I/O. It handles one event per call, and leaves requests and responses in m.effects for the caller to
-// carry out. The type parameter A stands for an acknowledgement that awaits its response, and F for a waiting fetch.
-//
-// A generation numbers one load and the queue that results from it, so that a late result for an earlier queue can be
-// recognized. The lease is the time for which this leader is allowed to deliver records. Each successful request renews it,
-// because the coordinator would have refused a leader that was replaced. The lease counts from the start of that request, since the
-// response may be old. All times are durations since some fixed moment.
+// Each successful request renews the lease, because the coordinator would have refused a leader that was replaced.
 
 const (
 	// RetryPause is the time between two attempts to reach the share coordinator. For loads, the pause begins at
@@ -45,7 +39,7 @@ type Op int8
 const (
 	OpNone  Op = iota
 	OpLoad     // read the state, and call LoadDone
-	OpCheck    // ask whether the epochs of the Update are still valid, which renews the lease without a write; then call CheckDone
+	OpCheck    // ask whether the epochs of the Update are still valid, and call CheckDone
 	OpWrite    // write the Update, and call WriteDone
 )
 

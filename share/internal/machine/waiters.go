@@ -2,10 +2,6 @@ package machine
 
 import "slices"
 
-// A Machine is the state machine of one share-partition. It does no I/O: it puts what its caller must do into m.effects. The type
-// parameter F identifies a ShareFetch request. A is for acknowledgements, and plays no part here. An Input has the current facts
-// from outside, such as the end of the log.
-
 // waiters are the fetches that wait for one share-partition. There are two kinds:
 //
 //   - A fetch that waits for any record is in fifo. Only one of these is woken at a time (Effects.WakeOne), so a single record wakes
@@ -49,7 +45,7 @@ func (m *Machine[F, A]) Leave(f F, in Input) {
 	isLeaving := func(other F) bool { return other == f }
 	w.fifo = slices.DeleteFunc(w.fifo, isLeaving)
 	w.minBytes = slices.DeleteFunc(w.minBytes, isLeaving)
-	m.Step(in) // starts the work that is due, which includes waking the next fetch
+	m.Step(in)
 }
 
 // HasWaiters reports whether fetches wait for an append.

@@ -4,17 +4,12 @@ import (
 	"time"
 )
 
-// An exclusive delivery gives a member of a share group one record, while the member holds no other record on any broker. If the
-// member then crashes, that record is the cause.
-//
-// A broker prepares such a delivery with a claim, which goes through these steps:
+// A claim goes through these steps:
 //
 //  1. StartClaim begins it. The caller sends the claim to all other brokers, and repeats that request until the claim ends.
 //  2. The other brokers give the member no more records, and report whether it still holds any of theirs (claim_peers.go).
 //  3. When the member holds nothing, Fetch lets it have the one record.
 //  4. The claim ends when it is no longer needed, or has timed out (claim_review.go).
-//
-// Machine is the state machine for one member. Its type parameter F identifies a fetch, and P a share-partition.
 
 // ClaimState is the state of this broker's claim for the member.
 type ClaimState int8

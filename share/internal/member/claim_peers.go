@@ -6,8 +6,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
-// A broker claims a member of a share group in order to give it one record alone. It asks the other brokers again and again to give
-// the member no records, and to report whether the member still holds any. This file has both sides of that exchange.
+// This file has both sides of the exchange between a claiming broker and the others.
 
 // minClaimPause and MaxClaimPause bound the time between two requests of a claim.
 const (

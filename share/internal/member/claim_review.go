@@ -4,16 +4,6 @@ import (
 	"time"
 )
 
-// To learn whether a record crashes its workers, a broker delivers it to a member that holds no other record. For that, the broker
-// "claims" the member: it asks the other brokers, again and again, to give the member no records. The claim is "granted" once they
-// report that the member holds none of theirs. This file decides when a claim ends.
-//
-// A claim has one or both of these reasons:
-//
-//   - Extra: a record lost the lock of its last allowed delivery, but its member also held other records. It gets one extra delivery.
-//   - Abandoned: a member stopped without finishing its very first record, which may make every worker exit. So the next new
-//     member, one that has never had a record, begins with a single record.
-
 const (
 	// abandonedHeadStart is the time that an abandoned record gets to reach the new member, before other records follow.
 	abandonedHeadStart = time.Second

@@ -1,10 +1,6 @@
-// Package member decides when one member of a share group gets an exclusive delivery: one record, while the member
-// holds no other record on any broker. If the member then crashes or stops, the cause can only be that record.
-// Such a delivery shows whether a record is to blame, before the group gives up on that record. [Need] lists the two
-// reasons for one.
-//
-// Before an exclusive delivery, a broker "claims" the member. It gives the member no other records, and asks all other brokers
-// to do the same (claim.go).
+// Package member decides when one member of a share group gets an exclusive delivery, and claims the member for it (claim.go).
+// Such a delivery shows whether a record is to blame, before the group gives up on that record. [Need] lists the two reasons for
+// one. Package share defines these words.
 //
 // [Machine] is a pure state machine: it has no lock, goroutine, clock or I/O. Each method is an event, and returns what the caller
 // must do. Times are durations since any fixed moment. The files in testdata show typical sequences.
@@ -19,11 +15,9 @@ import (
 // Need is a set of reasons for an exclusive delivery. The zero value is the empty set. A share-partition has the reasons for which
 // it needs such a delivery, and a member is eligible for some reasons. A delivery is made for the reasons that both have.
 type Need struct {
-	// Extra means that a record has lost the lock of its last allowed delivery while its member also held other records. One of
-	// the others might have been the cause, so the record gets one extra delivery.
+	// Extra means that a record needs an extra delivery.
 	Extra bool
-	// Abandoned means that a member has closed its session without finishing its very first record (see stop.go). That record may
-	// make every worker exit. To test this, the next new member begins with a single record.
+	// Abandoned means that a member has abandoned a record (stop.go), which the next new member tests.
 	Abandoned bool
 }
 

@@ -4,11 +4,10 @@ import (
 	"slices"
 )
 
-// This file tells a member's state machine which records the member has got. A delivery is exclusive if the member holds no other
-// record on any broker. That normally takes a claim, which asks the other brokers to hold their records back.
+// This file tells a member's state machine which records the member has got.
 //
-// In a cluster with one broker, a delivery can also be exclusive by chance, without a claim: a member holds just one record, and
-// that record is in its last allowed delivery. Such a record is a "sole record". The caller marks it as exclusive in its
+// In a cluster with one broker, a delivery can be exclusive by chance, without a claim: a member holds just one record, and that
+// record is in its last allowed delivery. Such a record is a "sole record". The caller marks it as exclusive in its
 // share-partition. If a marked record loses its lock, the group gives up on it without a further delivery.
 
 // Response describes the records that one attempt has acquired.

@@ -6,8 +6,7 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// Stop is the clean stop of a member of a share group: the request with which it closes its session. P identifies a
-// share-partition.
+// Stop is the clean stop of a member: the request with which it closes its session. P identifies a share-partition.
 //
 // The member gives back the records that it has not processed, and these deliveries do not count towards the delivery limit.
 // But a worker may fetch once, fail at its first record and exit, again and again. That record must still reach the limit.
@@ -15,8 +14,8 @@ import (
 //
 //  1. A member stops without finishing the first record that it got from a share-partition: it "abandons" that record. The
 //     share-partition remembers that, and reports it as Need.Abandoned (member.go).
-//  2. The next new member gets an "exclusive delivery" from that share-partition: one record, and no other. If it abandons that
-//     record too, the record is to blame, and this delivery counts.
+//  2. The next new member gets an exclusive delivery from that share-partition. If it abandons that record too, the record is
+//     to blame, and this delivery counts.
 //
 // The caller begins with BeginStop, and reports the finished records with UntrackFirstRecord and Acknowledge. Then it asks
 // FailedOffset and AbandonsFirstRecord.

@@ -4,7 +4,7 @@ import (
 	"time"
 )
 
-// jobTimer predicts when a member of a share group finishes its running job, the processing of one record.
+// jobTimer predicts when a member finishes its running job.
 type jobTimer struct {
 	beganAt        time.Duration // when the number of the member's records last changed, which counts as the start of the job
 	ageAtFetch     time.Duration // how long the job had run at the member's last fetch

@@ -6,7 +6,7 @@ import (
 )
 
 // speed chooses the limit of a member: how many records it may hold. It learns from rounds. In a round of size 8, the member begins
-// with 8 records, and finishes 8. A job is the processing of one record.
+// with 8 records, and finishes 8.
 //
 // A high limit saves requests, and keeps a member busy that runs jobs concurrently. But it withholds records from idle members, and
 // their locks may expire. So each round ends with a proposed limit, which two safety caps can then lower.
@@ -44,7 +44,6 @@ func (s *speed) capWhileFailing(roundSize int64) int64 {
 // capForLocks returns how many records the member finishes in a quarter of the lock duration, at its slowest recent pace.
 func (s *speed) capForLocks(lock time.Duration) int64 { return int64(lock / 4 / s.slowestJobTime) }
 
-// measure updates the estimates with a round that has ended.
 func (s *speed) measure(r round, took time.Duration) {
 	if r.size == 1 {
 		s.measureSingleRound(took)
@@ -82,7 +81,7 @@ const (
 //  3. If several records took about as long as one, the member gets at least twice as many.
 //  4. Otherwise the limit follows from the member's speed, and from the number of jobs that it runs at once.
 func (s *speed) proposeLimit(size int64, took time.Duration, oldLimit int64) int64 {
-	if took >= resetAfter { // the shortest lock duration that any group can have
+	if took >= resetAfter {
 		return 1
 	}
 	trialIsDue := s.roundsSinceTrial >= roundsBeforeTrial<<s.trialsSinceSuccess // each failed trial doubles the rounds

@@ -7,8 +7,6 @@ package queue
 //     caller finds that out with Holds and Unfinished, and marks the queue with SetFirstAbandoned.
 //  2. The caller gives the next new member one record of a marked queue and no other record, and removes the mark.
 //  3. If that member abandons its only record too, the record is to blame. The caller names it to GiveBack, so its delivery counts.
-//
-// A Locks value has the records that one member, the "holder", has acquired.
 
 // Holds reports whether the holder still has the first record of a delivery, and has not acknowledged it.
 func (l Locks) Holds(d Delivery) (holds bool) {

@@ -9,13 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// This file applies the acknowledgements of a share group's members, in two steps. Acknowledge marks the records with their next
-// state, or "phase". applyAck changes the phase once a write has stored it at the share coordinator.
-//
-// The queue keeps the phases in spans, which are ranges of offsets. The group is done with all records below the start offset q.start.
-//
-// A group can have "session locks", which are extended as long as the member's session lasts. But a client forgets a record whose
-// acknowledgement fails, and nobody would get it until the session ends. So such a lock is made "timed": it is no longer extended.
+// This file applies acknowledgements in two steps. Acknowledge marks the records with their next phase. applyAck changes the phase
+// once a write has stored it at the share coordinator.
 
 // Acknowledge marks the records that the session h acknowledges. The acknowledgements take effect when the next write has
 // stored them. After an error, no record is marked. acks must have passed CheckAcks. If mustWrite is true, the response
@@ -45,7 +40,7 @@ func (q *Queue) Acknowledge(h Holder, acks []Ack, rules *Rules, now time.Duratio
 		}
 	}
 	q.write.hasPendingAck = q.write.hasPendingAck || mustWrite
-	q.normalize(rules) // spansIn has split spans; this merges equal neighbours again
+	q.normalize(rules)
 	return mustWrite, nil
 }
 

@@ -7,7 +7,7 @@ import (
 )
 
 // Records are acquired in two steps. Queue.Acquirable (candidates.go) returns offsets. The caller looks them up in the log, and passes
-// the result to Acquire. That changes their spans: the ranges of offsets in which the queue keeps the delivery states.
+// the result to Acquire.
 
 // Range is a range of offsets.
 type Range struct{ First, Last int64 }
@@ -47,7 +47,7 @@ func (q *Queue) Acquire(h Holder, ranges []LogRange, rules *Rules, now time.Dura
 			q.spans = append(q.spans, span{first: q.end, last: r.Last, spanState: spanState{phase: available}})
 			q.end = r.Last + 1
 		}
-		spans := q.spansIn(r.First, r.Last) // splits the spans at the ends of the range
+		spans := q.spansIn(r.First, r.Last)
 		for i := range spans {
 			s := &spans[i]
 			switch {

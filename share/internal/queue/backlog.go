@@ -58,7 +58,7 @@ type backlog struct {
 	chunks  []*chunk // sorted by offset
 	byDue   dueHeap  // the same chunks, with the earliest due time first
 	records int64
-	bytes   int64         // the memory of all chunks
+	bytes   int64
 	lastDue time.Duration // no entry is due later
 }
 

@@ -1,15 +1,14 @@
 package queue
 
-// This file chooses the offsets that a fetch may acquire. The available records in q.spans, the ranges of offsets with a delivery
-// state, come first. New records, from q.end on, come after them.
+// This file chooses the offsets that a fetch may acquire. The available records in q.spans come first. New records, from q.end on,
+// come after them.
 //
 // A record that crashes its worker makes all records of its delivery fail. To single it out, deliveries shrink as failures add up:
 //
 //  1. A normal delivery has as many records as the fetch asks for.
 //  2. Records that have failed often are "throttled". They are kept apart from others, and each delivery has half as many.
-//  3. The "last delivery" within the delivery limit has only one record.
-//  4. If the worker then crashes while it also holds other records, the cause is still unclear. The record gets an "extra delivery"
-//     beyond the limit, to a member that holds nothing else.
+//  3. The last delivery has only one record.
+//  4. If the worker then crashes while it also holds other records, the cause is still unclear. The record gets an extra delivery.
 
 // Limits say what a fetch may acquire at most.
 type Limits struct {
@@ -31,8 +30,8 @@ type Candidates struct {
 	LastDelivery bool
 	// Withheld means that the Limits have ruled out a last or an extra delivery. The caller then shortens the wait of the fetch.
 	Withheld bool
-	// NeedsKeys is set only by a queue with an order by key. The caller must first read the keys from the offset KeysFrom
-	// on, and pass them to AddKeys. Ranges is empty then.
+	// NeedsKeys is set only by an ordered queue. The caller must first read the keys from the offset KeysFrom on, and pass them
+	// to AddKeys. Ranges is empty then.
 	NeedsKeys bool
 	KeysFrom  int64
 }
@@ -40,7 +39,7 @@ type Candidates struct {
 // Acquirable returns the offsets that a fetch may acquire: first available records, and then new ones. It appends the
 // ranges to scratch. Call Acquire next; no other fetch may acquire in between.
 func (q *Queue) Acquirable(limits Limits, rules *Rules, scratch []Range) Candidates {
-	q.refill(limits.MaxRecords, rules) // makes records available whose retry is due
+	q.refill(limits.MaxRecords, rules)
 	extra, hasExtra := q.NextExtra(limits.UpTo, rules)
 	result := Candidates{Ranges: scratch, MaxRecords: limits.MaxRecords}
 	if limits.Extra {
@@ -70,8 +69,8 @@ func (q *Queue) selectUnordered(result Candidates, limits Limits, rules *Rules) 
 	return result
 }
 
-// selectOrdered completes result for a queue with an order by key. Such a queue reserves no locks, and offers new records only after
-// their keys have been read.
+// selectOrdered completes result for an ordered queue. Such a queue reserves no locks, and offers new records only after their keys
+// have been read.
 func (q *Queue) selectOrdered(result Candidates, limits Limits, rules *Rules) Candidates {
 	scratch := result.Ranges
 	result.MaxRecords = min(result.MaxRecords, q.freeLocks(rules))

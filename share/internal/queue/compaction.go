@@ -1,12 +1,9 @@
 package queue
 
-// This file handles records that compaction has removed from a queue with an order by key. Such a record blocks the
-// later records of its key until a fetch finds it missing and skips it. If the record waits for a retry, no fetch looks at it
-// until that back-off ends. The queue therefore ends the back-off early: the caller gets the first offset of each key from
-// BlockingOffsets, looks them up in the log, and passes the missing ones to MarkRemoved.
-//
-// The type Keys wraps a Queue. The queue's field order is nil if it has no order by key. Otherwise order.index has the
-// unfinished records with their keys, sorted by offset.
+// This file handles records that compaction has removed from an ordered queue. Such a record blocks the later records of its
+// key until a fetch finds it missing and skips it. If the record waits for a retry, no fetch looks at it until that back-off
+// ends. The queue therefore ends the back-off early: the caller gets the first offset of each key from BlockingOffsets, looks
+// them up in the log, and passes the missing ones to MarkRemoved.
 
 // maxChecked limits how many records of the key index one call of BlockingOffsets examines.
 const maxChecked = 1000

@@ -2,10 +2,6 @@ package queue
 
 import "github.com/gracchus-mq/gracchus/share/state"
 
-// When a queue gives a record up, it may have to write a dead letter for it to another topic. Until then, the record is in the
-// phase archiving, and afterwards in the final phase archived. The queue keeps its records in spans: ranges of offsets with
-// the same state.
-
 // DeadLetter is a record in the phase archiving: its dead letter is not written yet.
 type DeadLetter struct {
 	Offset int64
@@ -34,7 +30,7 @@ func (q *Queue) DeadLetters(limit int) (letters []DeadLetter) {
 // they were dropped.
 func (q *Queue) Archive(offsets []int64, written bool, rules *Rules) {
 	for _, offset := range offsets {
-		spans := q.spansIn(offset, offset) // splits a longer span, so that the record has one of its own
+		spans := q.spansIn(offset, offset)
 		if len(spans) == 0 || spans[0].phase != archiving {
 			continue
 		}
@@ -45,5 +41,5 @@ func (q *Queue) Archive(offsets []int64, written bool, rules *Rules) {
 			q.Counters.Discarded++
 		}
 	}
-	q.normalize(rules) // drops the spans that are done, and merges equal neighbours
+	q.normalize(rules)
 }

@@ -1,6 +1,7 @@
 // Package queue has the states of the records of one share-partition: which records a share group has finished, which
-// its members have acquired, and which wait. A member acquires records through its share session, and has a lock on each until
-// it acknowledges the record or the lock expires. A record that has failed may have to wait before its retry: that is its "back-off".
+// its members have acquired, and which wait. Package share defines the words of share groups. Here, a "holder" is the share
+// session that has a record's lock, and a "phase" is a record's delivery state, such as acquired or archiving. "New" records
+// are those from [Queue.End] on, which were never delivered.
 //
 // The package is pure: it has no goroutine, clock or I/O. Times are durations since any fixed moment.
 // The caller reads the log ([Queue.Acquirable], [Queue.Acquire]), stores changes ([Queue.BeginWrite],
@@ -13,7 +14,7 @@
 //     each change can afford a pass over all of them (normalize).
 //   - The backlog has the records that wait for a retry (backlog.go). A fetch moves the due ones to the spans.
 //   - In an ordered queue, which has gracchus.order=key, the key index has the records that wait for an earlier
-//     record with their key (order.go).
+//     record with their key (order.go). They are "blocked".
 //   - An ordered queue that was just loaded keeps the stored records in order.awaitingKeys, until it has read their keys.
 //
 // A record is given up when it has failed as often as the delivery limit allows. If a member crashes or stops while it holds several

@@ -9,15 +9,12 @@ import (
 // This file ends acquisition locks without an acknowledgement: the lock expires, or its session ends. It also has the
 // changes of phase that follow any delivery. The record is either retried, or gets no further delivery.
 //
-// A span is a range of offsets with the same state. Its phase is available, acquired (a member holds the lock), waiting
-// (for the end of a back-off before a retry), archiving (for its dead letter to be written) or archived. Its holder is the
-// share session that has the lock, or 0 if that session has ended. Its due time is the end of its lock or back-off.
 // normalize must follow each change of the spans: it merges them, and recomputes what is derived from them.
 
 // Expire ends the acquisition locks and back-offs that are due.
 func (q *Queue) Expire(rules *Rules, now time.Duration) {
 	q.now = now
-	if now < q.deadline { // the earliest due time of any span
+	if now < q.deadline {
 		return
 	}
 	for i := range q.spans {
@@ -27,8 +24,7 @@ func (q *Queue) Expire(rules *Rules, now time.Duration) {
 		}
 		// A span with an acknowledgement stays acquired until that is stored, and does not expire meanwhile.
 		isLocked := s.phase == acquired && s.ackStage == noAck
-		// A group can have "session locks", which are extended as long as their session exists. The exception is a record that the
-		// client may have forgotten, as after a failed acknowledgement: its lock is marked as timed, and expires.
+		// A session lock expires only if it is timed (session_lock.go).
 		lastsWithSession := rules.SessionLock && s.holder != 0 && !s.isTimedSessionLock
 		switch {
 		case s.phase == waiting:
@@ -55,7 +51,7 @@ func (q *Queue) releaseLock(s *span, rules *Rules, now time.Duration) {
 	mayRetry := s.retriesAfterLostLock(rules)
 	if mayRetry {
 		s.retry(wait, now)
-		s.dirty = true // the next write stores the change
+		s.dirty = true
 		return
 	}
 	q.endDeliveries(s, cause, rules)

@@ -9,8 +9,7 @@ import (
 // This file applies the group's TTL while no member fetches. The queue does not know the age of records, so the caller
 // looks up the oldest ones in the log: it gets their offsets from Oldest, and passes the expired ones to ExpireRecords.
 //
-// A record can expire in three places: in an available span (a range of offsets with the same state), in the backlog, where it waits
-// for a retry, or among the new records, which begin at q.end.
+// A record can expire in three places: in an available span, in the backlog, or among the new records.
 
 // maxOldest limits the records that Oldest returns.
 const maxOldest = 1000
@@ -18,11 +17,11 @@ const maxOldest = 1000
 // Oldest returns the lowest offsets below upTo that can expire. At most MaxRecords of their records may. Call ExpireRecords next; no
 // fetch may acquire in between.
 //
-// A queue that keeps the order of each key offers new records only when it knows their keys. So its result may have NeedsKeys instead of
-// offsets. Then read the keys from the log, pass them to AddKeys, and call Oldest again.
+// An ordered queue offers new records only when it knows their keys. So its result may have NeedsKeys instead of offsets. Then read the
+// keys from the log, pass them to AddKeys, and call Oldest again.
 func (q *Queue) Oldest(upTo int64, rules *Rules) Candidates {
-	// The group limits the number of locked records. An expired record counts towards that limit until it is copied to the dead
-	// letter topic, so return no more records than the limit has room for.
+	// The group limits the number of locked records. An expired record counts towards that limit until its dead letter is
+	// written, so return no more records than the limit has room for.
 	limit := min(maxOldest, q.freeLocks(rules))
 	candidates := q.unheldRanges(limit)
 	if q.Ordered() {
@@ -94,8 +93,8 @@ func (q *Queue) moveFromBacklogToSpans(ranges []LogRange) {
 	for _, r := range ranges {
 		backlogHasLowerRecord := q.backlog.first() < r.First
 		if !backlogHasLowerRecord {
-			q.backlog.dropBelow(r.Last+1, q.addAvailable) // addAvailable collects each removed entry in q.added
+			q.backlog.dropBelow(r.Last+1, q.addAvailable)
 		}
 	}
-	q.mergeAdded() // moves q.added into q.spans
+	q.mergeAdded()
 }

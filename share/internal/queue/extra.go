@@ -1,15 +1,13 @@
 package queue
 
-// This file has the extra delivery: one delivery beyond the group's delivery limit.
+// This file decides on extra deliveries.
 //
-// If a member crashes or its lock expires, any record that it held may be the cause. Therefore a record that loses the
-// lock of its last delivery is archived only if that delivery was exclusive, which means that the member held no other
-// record. Otherwise the record gets an extra delivery, and the caller makes that one exclusive.
+// If a member crashes or its lock expires, any record that it held may be the cause. Therefore a record that loses the lock of
+// its last delivery is archived only if that delivery was exclusive. Otherwise the record gets an extra delivery, and the
+// caller makes that one exclusive.
 //
 // No flag marks such a record. It is available, and its delivery count has reached the limit. Both facts are stored, so
 // a new leader knows it too.
-//
-// The queue keeps its records in spans. A span is a range of offsets with the same state.
 
 // isExtra reports whether the next delivery of a record with this delivery count exceeds the limit.
 func isExtra(deliveryCount int16, rules *Rules) bool { return deliveryCount >= rules.DeliveryLimit }
@@ -17,7 +15,7 @@ func isExtra(deliveryCount int16, rules *Rules) bool { return deliveryCount >= r
 // retriesAfterLostLock reports whether an acquired span gets another delivery if its lock ends without an acknowledgement.
 func (s *span) retriesAfterLostLock(rules *Rules) bool {
 	// The count of an acquired span includes the running delivery.
-	if s.deliveryCount == rules.DeliveryLimit { // this is the last regular delivery
+	if s.deliveryCount == rules.DeliveryLimit {
 		return !s.exclusive
 	}
 	return s.deliveryCount < rules.DeliveryLimit
@@ -29,8 +27,8 @@ func (q *Queue) NextExtra(upTo int64, rules *Rules) (offset int64, ok bool) {
 	if !isExtra(q.highestDeliveryCount, rules) { // no available record needs one
 		return 0, false
 	}
-	// The number of locked records is limited. A queue normally keeps enough locks in reserve for its available records. A queue that
-	// keeps the order of each key does not, so it must check for a free lock.
+	// The number of locked records is limited. A queue normally keeps enough locks in reserve for its available records. An ordered
+	// queue does not, so it must check for a free lock.
 	if q.order != nil && q.freeLocks(rules) <= 0 {
 		return 0, false
 	}

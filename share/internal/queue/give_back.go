@@ -10,8 +10,6 @@ package queue
 // in the order in which it got them. So if the closing request accepts or rejects a record, all records that the member got earlier
 // count as processed. The caller may also name one record that has failed (see member.Stop). All other records are "given back":
 // their deliveries do not count.
-//
-// A Locks value has the records that one member, the "holder", has acquired. A span is a range of offsets with the same state.
 
 // NoOffset stands for no record.
 const NoOffset = -1

@@ -2,15 +2,6 @@ package queue
 
 import "time"
 
-// A holder is a share session that has acquired records, and so has a lock on each. The queue keeps its records as spans:
-// ranges of offsets with the same state. An acknowledged span stays in the phase acquired until the acknowledgement is stored.
-//
-// An ordinary lock expires at the time span.due. In a group with session locks, a lock lasts as long as the session instead.
-// But if an acknowledgement fails, the client forgets the record, and the broker would keep the record locked for the rest of the
-// session. After a failed acknowledgement, the lock therefore becomes "timed": it expires like an ordinary one.
-//
-// Points in time are durations since some fixed moment. A record is acquired at the moment of its delivery.
-
 // Locks gives access to the acquisition locks of one holder. Do not keep it: the share-partition may replace its queue.
 type Locks struct {
 	q      *Queue
@@ -58,8 +49,8 @@ func (l Locks) DeliveredAt(offset int64) time.Duration {
 	return Never
 }
 
-// Renew renews the locks of the records that the holder has acquired at deliveredSince or later. It leaves out the timed locks,
-// which are meant to expire.
+// Renew renews the locks of the records that the holder has acquired at deliveredSince or later. It leaves out the timed locks
+// (session_lock.go), which are meant to expire.
 func (l Locks) Renew(deliveredSince time.Duration, rules *Rules, now time.Duration) {
 	l.change(rules, func(s *span) {
 		if !s.isTimedSessionLock && s.acquiredAt >= deliveredSince {
@@ -75,7 +66,7 @@ func (l Locks) Stretch(factor int, rules *Rules) {
 	l.change(rules, func(s *span) { s.due = max(s.due, s.acquiredAt+duration) })
 }
 
-// MakeTimed turns the holder's session locks into timed locks. It leaves ordinary locks as they are.
+// MakeTimed turns the holder's session locks into timed locks (session_lock.go). It leaves ordinary locks as they are.
 func (l Locks) MakeTimed(rules *Rules, now time.Duration) {
 	l.change(rules, func(s *span) { s.makeTimed(rules, now) })
 }
@@ -87,7 +78,7 @@ func (l Locks) change(rules *Rules, f func(*span)) {
 			f(s)
 		}
 	}
-	l.q.normalize(rules) // merges equal neighbours, and updates what the queue derives from its spans
+	l.q.normalize(rules)
 }
 
 // isLockedBy reports whether h has acquired the span, and has not acknowledged it.

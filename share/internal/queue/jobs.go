@@ -9,16 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// This file reports the unfinished records of a queue to operators, who call them jobs. Its functions change nothing, and can take
-// time in proportion to the number of jobs.
-//
-// Queue.End is the offset from which on the queue has delivered nothing yet. The unfinished records below End are in these places:
-//
-//   - The spans are ranges of offsets with the same state. The queue calls that state a "phase", and span.jobState translates it
-//     into the JobState that operators see.
-//   - The backlog stores further records compactly. They wait for the end of a back-off, or are ready for a fetch.
-//   - Queue.order exists only in an ordered queue, which delivers the records of each key in order. order.index (the key index) has
-//     the records that wait behind an earlier one with their key. order.awaitingKeys has the records whose keys are not read yet.
+// This file reports the unfinished records of a queue to operators. Its functions change nothing, and can take time in proportion
+// to the number of jobs.
 
 // Counts has the numbers of unfinished records below End, one for each [JobState].
 type Counts struct {
@@ -31,7 +23,7 @@ type Counts struct {
 
 // Counts returns the numbers of unfinished records.
 func (q *Queue) Counts() Counts {
-	due, _ := q.backlog.due(q.now) // the records whose back-off is over
+	due, _ := q.backlog.due(q.now)
 	n := Counts{Available: due, Waiting: q.backlog.records - due}
 	if q.order != nil {
 		n.BehindKey = q.order.index.blockedCount
@@ -74,7 +66,6 @@ func (q *Queue) spansAndAwaitingKeys() iter.Seq[span] {
 // JobState is the state of an unfinished record, as an operator sees it.
 type JobState int8
 
-// The states of jobs.
 const (
 	JobReady     JobState = iota // a fetch can get it; in an ordered queue, its key may not be read yet
 	JobAcquired                  // a worker holds it

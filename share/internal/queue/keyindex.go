@@ -5,12 +5,8 @@ import (
 	"sort"
 )
 
-// This file has the key index of an ordered queue, a share-partition that delivers the records of each key in order (order.go).
-// The index chains the unfinished records of each key in the order of their offsets. Only the first record of a chain may be
-// delivered. A record is "done" when it is acknowledged or archived.
-//
-// The queue keeps the delivery states of records in "spans", which are ranges of offsets. A record that only waits for its key
-// has no span, and is only in this index.
+// The key index chains the unfinished records of each key in the order of their offsets. Only the first record of a chain may
+// be delivered. A blocked record has no span, and is only in this index.
 
 // keyState is the position of a record in the chain of its key.
 type keyState int8

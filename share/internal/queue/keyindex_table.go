@@ -7,9 +7,6 @@ import (
 
 // A keyIndex has an array of records, in which the records of each key form a chain. This file has the hash table that finds the last
 // record of a key. Nothing is ever deleted from the array or the table. Instead, both are rebuilt from the unfinished records.
-//
-// Only the first record of a chain may be delivered. The later ones are "blocked", or have "ended early": they will never be delivered,
-// for example because they have expired. Any record is unfinished until it is acknowledged or archived, and then it is "done".
 
 // keySlot is an entry of the hash table: 1 + the position of a key's last record, or 0 if the slot is empty.
 type keySlot uint32
@@ -92,7 +89,6 @@ func (x *keyIndex) reset(recordCount, keyCount int) {
 	}
 }
 
-// bytes returns the memory that the index takes.
 func (x *keyIndex) bytes() int64 {
 	const slotBytes = 4
 	return int64(cap(x.records))*int64(unsafe.Sizeof(keyedRecord{})) + slotBytes*int64(cap(x.slots))

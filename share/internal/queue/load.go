@@ -47,9 +47,9 @@ func New(stored state.State, rules *Rules, now time.Duration, origin Origin) *Qu
 	return q
 }
 
-// load adds unfinished records of the stored state. Those that need dead letters go to the spans, the queue's working set. The
-// others go to the backlog, from which fetches take them when they are due. A queue that is ordered by key keeps all of them
-// aside until it has read their keys from the log.
+// load adds unfinished records of the stored state. Those that need dead letters go to the spans. The others go to the backlog,
+// from which fetches take them when they are due. An ordered queue keeps all of them aside until it has read their keys from
+// the log.
 func (q *Queue) load(u unfinishedRange, rules *Rules) {
 	if o := q.order; o != nil {
 		o.awaitingKeys = append(o.awaitingKeys, u)

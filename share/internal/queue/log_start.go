@@ -7,17 +7,15 @@ func (q *Queue) FollowLogStart(logStart int64, rules *Rules) (lost int64) {
 		return 0
 	}
 	lost = q.Gaps.Between(q.end, logStart) // the records that the queue has not reached yet
-	if q.order != nil {                    // the queue delivers the records of each key one at a time
+	if q.order != nil {
 		lost += q.followLogStartInOrder(logStart)
 	}
-	// The backlog has the records that wait for a retry.
 	q.backlog.dropBelow(logStart, func(e entry) {
 		lost += int64(e.length)
 		if q.order != nil {
 			q.Keys().finishKeys(e.first, e.last(), rules) // lets the next record of each of their keys go ahead
 		}
 	})
-	// The spans have all other unfinished records.
 	spans := q.spansIn(q.start, logStart-1)
 	for i := range spans {
 		if s := &spans[i]; s.phase == available || s.phase == waiting {

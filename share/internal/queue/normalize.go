@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// This file tidies q.spans, the sorted ranges of offsets with the same delivery state. The list must stay short, because each change
-// makes a pass over it. So records that wait for a retry move to q.backlog, once the share coordinator has stored their state.
-// New spans are collected in q.added, in any order, until normalize sorts them in.
+// This file tidies q.spans. The list must stay short, because each change makes a pass over it. So records that wait for a retry
+// move to q.backlog, once the share coordinator has stored their state. New spans are collected in q.added, in any order, until
+// normalize sorts them in.
 
 // normalize must follow every change of the spans. It drops the spans that are done, moves waiting spans to the
 // backlog, and merges equal neighbours. It also updates the start offset and the summary.
 func (q *Queue) normalize(rules *Rules) {
-	if q.order != nil { // the queue delivers the records of each key one at a time
+	if q.order != nil {
 		q.unblockNextOfKeys(rules) // adds spans for the records whose turn has come
 	}
 	if len(q.added) > 0 {

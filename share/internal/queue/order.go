@@ -7,10 +7,10 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// This file has the state for the order by key: with gracchus.order=key, each key has at most one record in flight.
+// This file has the state of an ordered queue, in which each key has at most one record in flight.
 //
-// The queue reads the keys of records before it delivers them (order_add_keys.go). The first unfinished record of each key gets a span,
-// a range of offsets with a delivery state. The later records are "blocked", and wait in the key index (order_unblock.go).
+// The queue reads the keys of records before it delivers them (order_add_keys.go). The first unfinished record of each key gets a span.
+// The later records wait in the key index (order_unblock.go).
 
 // order is the additional state of an ordered queue.
 type order struct {

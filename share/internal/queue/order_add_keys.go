@@ -1,8 +1,8 @@
 package queue
 
-// An ordered queue delivers the records of each key one at a time, so it must know a record's key first. The caller asks
-// NextKeyOffset where to read keys in the log, and passes them to AddKeys. For the keys a, b, a, all three records go into the key
-// index. The first two also get a span, a range of offsets with a delivery state. The third is blocked, and has no span yet.
+// An ordered queue must know a record's key before it delivers the record. The caller asks NextKeyOffset where to read keys in the
+// log, and passes them to AddKeys. For the keys a, b, a, all three records go into the key index. The first two also get a span.
+// The third is blocked, and has no span yet.
 //
 // The stored state has no keys. So after a load, the queue first needs the keys of its unfinished records (order.awaitingKeys), and
 // only then those of new records, from q.end on.
@@ -74,7 +74,7 @@ func (k Keys) addRun(run KeyRun) (goOn bool) {
 	if len(o.awaitingKeys) > 0 {
 		next = o.awaitingKeys[0].First
 	}
-	if run.Last < next { // these keys are known already
+	if run.Last < next {
 		return true
 	}
 	o.atUnreadableBatch = run.Unreadable // also if the run is refused, so that NextKeyOffset does not ask for it during its wait
@@ -135,7 +135,7 @@ func (run *KeyRun) hashAt(offset int64) uint64 {
 
 // addKey adds a record to the key index, and reports whether it must wait for an earlier one. u has the record's stored state.
 func (o *order) addKey(offset int64, hash uint64, u *unfinishedRange) (isBlocked bool) {
-	if hash == 0 { // the record has no key
+	if hash == 0 {
 		return false
 	}
 	followsEarlier := o.index.add(keyedRecord{offset: offset, hash: hash, deliveryCount: u.deliveryCount})

@@ -1,7 +1,6 @@
 package queue
 
-// An ordered queue delivers the records of each key one at a time. The later ones are blocked, and are only in the key index. When
-// a record is finished, this file gives the next one of its key a span: a range of offsets with a delivery state.
+// When a record is finished, this file gives the next one of its key a span.
 //
 // That happens only once the share coordinator has stored the finished state. Otherwise a new leader could deliver the finished record
 // again, after the next one.
@@ -32,7 +31,7 @@ func (k Keys) finishKeys(first, last int64, rules *Rules) {
 }
 
 // addUnblocked turns the records in q.unblocked into spans, and puts these into q.added, which q.normalize merges into q.spans.
-// If there are too many spans, the records go to the backlog, a more compact store.
+// If there are too many spans, the records go to the backlog.
 func (q *Queue) addUnblocked(rules *Rules) {
 	for i := range q.unblocked {
 		u := &q.unblocked[i]

@@ -41,12 +41,11 @@ type Queue struct {
 
 	now    time.Duration // the time of the last call of Expire or EndWrite
 	origin Origin        // converts the queue's times to the Unix times of the stored state
-	// hasAbandonedFirst means that a member has stopped without finishing the very first record that it got. Perhaps that record
-	// makes every worker exit. To test this, the next new member begins with a single record (abandoned.go).
+	// hasAbandonedFirst means that a member has abandoned a record (abandoned.go).
 	hasAbandonedFirst bool
 
 	storedStart int64 // the start offset that the share coordinator has
-	// write describes the request that stores changes at the share coordinator. At most one is in flight.
+	// write describes the request that stores changes at the share coordinator.
 	write struct {
 		inFlight      bool
 		began         time.Duration // the back-offs of the write's acknowledgements count from this time

@@ -5,12 +5,10 @@ import (
 	"time"
 )
 
-// A Queue tracks the unfinished records of a share-partition in two structures, and this file moves records between them.
-// A "span" is a range of offsets with the same delivery state. The "backlog" stores ranges more compactly, as entries with
-// a due time. A record goes to the backlog while it waits for a retry (its back-off), and comes back when it is due and a
-// fetch asks for records. The record moves to the backlog only after the share coordinator has stored the wait. Until then it is in a
-// span whose phase is "waiting". Available records go to the backlog too: when the state is loaded from the share coordinator, or if
-// there are too many spans.
+// This file moves records between the spans and the backlog. A record goes to the backlog during its back-off, and comes back when it
+// is due and a fetch asks for records. The record moves to the backlog only after the share coordinator has stored the wait. Until
+// then it is in a span whose phase is "waiting". Available records go to the backlog too: when the state is loaded from the share
+// coordinator, or if there are too many spans.
 //
 // A jitter is added to each back-off, so that records which failed together are not all retried at the same moment.
 

@@ -5,8 +5,6 @@ import "time"
 // With gracchus.lock=session, an acquisition lock does not expire while the member's session lasts. But a client
 // forgets a record whose acknowledgement has failed, and then no member would ever get that record again. This file
 // turns such a lock into a timed one, which expires after the usual lock duration.
-//
-// A span is a range of offsets that have the same state and lock. q.spans is sorted by offset.
 
 // makeTimed turns the session lock of a span into a timed lock.
 func (s *span) makeTimed(rules *Rules, now time.Duration) {
@@ -34,7 +32,7 @@ func (q *Queue) letRefusedLocksExpire(h Holder, acks []Ack, rules *Rules, now ti
 			i = runIndex // the next iteration goes on with the rest of the span that was split
 		}
 	}
-	q.normalize(rules) // merges neighbouring spans that are equal again
+	q.normalize(rules)
 }
 
 // splitOffTypeRun finds the first run of offsets in q.spans[i] that have the same type in ack, and makes it a span of its own. It returns

@@ -8,9 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// A Queue keeps the delivery states of a share-partition's records as a sorted list of spans. It stores their changes at the share
-// coordinator, with one write at a time.
-
 // span is a range of offsets that have the same state.
 type span struct {
 	first, last int64
@@ -25,13 +22,13 @@ type spanState struct {
 	deliverySize  int32         // the number of records that the last delivery had
 	deliveryCount int16
 	phase         phase
-	// In some groups, a lock lasts as long as the session. isTimedSessionLock makes such a lock end at due nevertheless, because the
-	// client may have forgotten the record (session_lock.go).
+	// isTimedSessionLock makes a session lock end at due nevertheless, because the client may have forgotten the record
+	// (session_lock.go).
 	isTimedSessionLock bool
-	// exclusive means that the member holds no other record. If the member crashes, this record must be the cause (extra.go).
+	// exclusive marks an exclusive delivery (extra.go).
 	exclusive bool
-	// givenBack means that a stopping member has returned the records unprocessed. Their next delivery has at most half of
-	// deliverySize records (give_back.go).
+	// givenBack means that a stopping member has given the records back. Their next delivery has at most half of deliverySize
+	// records (give_back.go).
 	givenBack bool
 
 	// An acknowledgement takes effect when it is stored. Until then the span stays acquired.

@@ -6,12 +6,11 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// An ordered queue delivers the records of a key one at a time. A record is undeliverable if it has expired, or compaction has
-// removed it. The queue "ends" such a record: it gives it up without a delivery. But the record stays the first of its key until the
-// share coordinator has stored that end. So 100 undeliverable records with one key would cost 100 writes in a row. This file ends
-// them with one write.
+// In an ordered queue, a record is undeliverable if it has expired, or compaction has removed it. The queue "ends" such a record: it
+// gives it up without a delivery. But the record stays the first of its key until the share coordinator has stored that end. So 100
+// undeliverable records with one key would cost 100 writes in a row. This file ends them with one write.
 //
-// The successors of a record are the later records with its key. The caller takes four steps:
+// The caller takes four steps:
 //
 //  1. It looks up in the log the records that are next to be delivered. The result is nextRecords.
 //  2. If some of them are undeliverable, it gets their successors from Successors, and looks those up too.
@@ -20,9 +19,6 @@ import (
 //
 // A successor ends early only if all earlier records of its key are undeliverable too. The key's next deliverable record still
 // waits for the write.
-//
-// Keys groups the methods that only an ordered queue needs; k.q is the queue. The queue keeps the states of its records in "spans",
-// which are ranges of offsets with one state.
 
 const (
 	// maxSuccessors limits the successors that end at once.
@@ -55,9 +51,9 @@ func (k Keys) Successors(nextRecords []LogRange, rules *Rules) []Range {
 
 // roomForSuccessors returns how many successors may end now. Each needs a span, and the number of spans is limited.
 //
-// If the queue has a dead letter topic, an expired record is in the phase "archiving" until it is copied there. Meanwhile
-// it counts toward the limit of locked records. Such records are allowed only half of that limit, so that the records of other
-// keys can still be delivered.
+// If the queue has a dead letter topic, an expired record is in the phase "archiving" until its dead letter is written.
+// Meanwhile it counts toward the limit of locked records. Such records are allowed only half of that limit, so that the records
+// of other keys can still be delivered.
 func (k Keys) roomForSuccessors(rules *Rules) int {
 	room := min(maxSuccessors, maxSpans-len(k.q.spans))
 	expiredGetDeadLetters := rules.MessageTTL > 0 && rules.DeadLetterTopic != ""
@@ -92,11 +88,11 @@ func (k Keys) EndSuccessors(nextRecords, undeliverableSuccessors []LogRange, rul
 				q.endDeliveries(&s, state.TTLExpired, rules)
 				q.Counters.Expired++
 			}
-			q.order.index.markEndedEarly(r) // r no longer counts as waiting for its key
+			q.order.index.markEndedEarly(r)
 			q.added = append(q.added, s)
 		}
 	})
-	q.normalize(rules) // merges q.added into the spans
+	q.normalize(rules)
 }
 
 // eachUndeliverableFirstOfKey visits each undeliverable record of nextRecords that is the first of its key. It visits nothing if the

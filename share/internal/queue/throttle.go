@@ -1,7 +1,7 @@
 package queue
 
 // Records that have failed often are throttled: each further delivery has half as many records, and the last one within the delivery
-// limit has only one. That isolates a record that crashes its worker. A span is a range of records with the same delivery state.
+// limit has only one. That isolates a record that crashes its worker.
 
 // throttleFrom returns the delivery count at which throttling begins: half the delivery limit, but at least 2.
 func throttleFrom(rules *Rules) int16 { return max(2, (rules.DeliveryLimit+1)/2) }

@@ -4,9 +4,9 @@ import "github.com/gracchus-mq/gracchus/protocol/sharestatus"
 
 // This file applies share.partition.max.record.locks, the limit of locks. At that limit a queue delivers no new records.
 //
-// A Queue has the delivery states, or "phases", of one share-partition's records. It counts its locks in one of three ways:
+// It counts its locks in one of three ways:
 //
-//   - An ordered queue (q.order is set), which delivers the records of each key one at a time, counts only the locks in use.
+//   - An ordered queue counts only the locks in use.
 //   - By Kafka's rule, each offset of the "window" from q.start to q.end counts as a lock, even that of a finished record.
 //   - Any other queue counts the locks in use, and reserves one for each record that is available for another delivery.
 //
@@ -35,8 +35,8 @@ func (q *Queue) stateIsFull(rules *Rules) bool {
 }
 
 // locksWholeWindow reports whether Kafka's rule applies. With that rule, one record that stays unfinished for long stops the partition.
-// So it does not apply to a group with back-offs, or to a job queue: a group with extensions such as prefetch or session locks.
-// It is also suspended while a dead letter is unwritten, or while a back-off from earlier settings still runs.
+// So it does not apply to a group with back-offs, or to a job queue. It is also suspended while a dead letter is unwritten, or while a
+// back-off from earlier settings still runs.
 func (q *Queue) locksWholeWindow(rules *Rules) bool {
 	isPlainGroup := len(rules.Backoff) == 0 && !rules.IsJobQueue()
 	backoffRuns := q.countByPhase[waiting] > 0 || q.backlog.lastDue > q.now

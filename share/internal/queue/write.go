@@ -6,19 +6,14 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// This file turns the changes of a queue into writes to the share coordinator. At most one write is in flight.
+// This file turns the changes of a queue into writes to the share coordinator.
 //
-// A queue has the delivery states of one share-partition. A "span" is a range of its offsets that have the same state, and the
-// span's "phase" is that state, such as acquired or archived. All records below the start offset are done. A span can change
-// in two ways:
+// A span can change in two ways:
 //
 //   - An acknowledgement takes effect only when it is stored. Until then it is only "marked": s.ackStage is ackPending, then
 //     ackWriting, and s.phaseWhenStored has the phase that will follow.
 //   - Any other change, such as an expired lock, takes effect at once. s.dirty is set until a write with the change begins,
 //     and s.changeInFlight while that write is in flight.
-//
-// A failed record may have a back-off before its next delivery. It is in a span with the phase waiting until that is stored, and then
-// leaves the spans for q.backlog. The queue's times, such as now, are durations since the wall-clock time q.origin().
 
 // NeedsWrite reports whether the queue has changes that are neither stored nor in the write in flight.
 func (q *Queue) NeedsWrite() bool {
@@ -101,7 +96,7 @@ func (q *Queue) startAfterWrite() int64 {
 			break
 		}
 	}
-	// In a queue that is ordered by key, a record can be blocked by an earlier one with the same key. It is in no span either.
+	// In an ordered queue, a record can be blocked. It is in no span either.
 	if q.order != nil {
 		start = q.order.index.firstBlockedBelow(start) // unchanged if there is none
 	}
@@ -172,6 +167,6 @@ func (q *Queue) EndWrite(succeeded bool, rules *Rules, now time.Duration) {
 		q.storedStart = max(q.storedStart, q.write.start)
 	}
 	q.write.inFlight = false
-	q.normalize(rules)   // drops the spans that are done, and updates the start offset and q.hasDirtySpan
-	q.Expire(rules, now) // ends the locks and back-offs that are due
+	q.normalize(rules)
+	q.Expire(rules, now)
 }
