@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// After an election, a hint from the old leader can bring a client to the new leader before that request arrives. The request
-// follows soon, whereas a client that gets an error backs off for much longer. So the client's request waits.
+// After an election, a hint from the old leader can bring a client to the new leader before the controller's LeaderAndIsr request
+// arrives. The request follows soon, whereas a client that gets an error backs off for much longer. So the client's request waits.
 
 // maxRoleWait is the longest such wait for a consumer.
 const maxRoleWait = 300 * time.Millisecond

@@ -104,7 +104,6 @@ func (c *collector) readReplica(e *entry) (replica.ReadResult, error) {
 	return res, err
 }
 
-// findReplica sets e.partition.
 func (c *collector) findReplica(e *entry) error {
 	name, p, err := c.lookup(e.key(), c.set.byID)
 	if name != "" && name != e.topic.name { // a fetch by topic id learns the name only here, and the ACLs need the name
@@ -121,7 +120,6 @@ func (c *collector) findReplica(e *entry) error {
 	return nil
 }
 
-// noResult is the result of a partition that has an error.
 var noResult = replica.ReadResult{
 	HighWatermark:    -1,
 	LastStableOffset: -1,

@@ -1,7 +1,6 @@
 package fetch
 
-// The broker keeps a table of its clients, which shows operators who has recently read which topic. This file enters fetches
-// into that table.
+// This file enters fetches into the table of clients, which shows operators who has recently read which topic.
 
 // recordEvery is the interval, in seconds, at which all topics of a set are recorded as read. Recording only the topics that a
 // request names would not do: in a session, the requests of an idle consumer name none of its topics.
@@ -16,12 +15,12 @@ type recordedTopics struct {
 // recordTopics records in the table of clients which topics the client reads. It records all topics of the set once per
 // interval. In between it records only new topics, so that the cost of a fetch does not depend on the size of its session.
 func (s *partitionSet) recordTopics(req *Request) {
-	client := req.Client // the connection's entry in the table, or nil
+	client := req.Client
 	if client == nil {
 		return
 	}
 	record := func(t *topic) {
-		if !t.denied { // the client is allowed to read it
+		if !t.denied {
 			client.NoteRead(t.name)
 		}
 	}

@@ -15,7 +15,6 @@ var resultBuffers = sync.Pool{New: func() any { return new([FewResults]Result) }
 // the slice takes about as much memory as all else that a waiting fetch keeps.
 var largeResultBuffers sync.Pool
 
-// newResults returns an empty slice with room for n results.
 func newResults(n int) []Result {
 	if n <= FewResults {
 		return resultBuffers.Get().(*[FewResults]Result)[:0]

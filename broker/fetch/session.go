@@ -10,9 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// This file has the fetch sessions (KIP-227). A session keeps its partitions and their fetch offsets, so that
-// an incremental request names only what has changed. A sessionCache limits the number and the memory of sessions, and evicts some
-// to make room. Clients and followers have separate caches.
+// This file has the fetch sessions. A sessionCache limits the number and the memory of sessions, and evicts some to make room.
+// Clients and followers have separate caches.
 
 // sessions finds the sessions by their id, without a lock. It is safe for concurrent use.
 type sessions struct {
@@ -101,7 +100,6 @@ func (all *sessions) open(ctx context.Context, cache *sessionCache, set *partiti
 	return s
 }
 
-// add gives a session an unused id.
 func (all *sessions) add(s *session) {
 	for {
 		s.id = rand.Int32N(math.MaxInt32-1) + 1

@@ -8,8 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
-// sessionCache bounds the number and the memory of the fetch sessions (KIP-227) of all clients, or of all followers. A
-// session's size is its number of partitions, and its cost is its memory in bytes.
+// sessionCache bounds the number and the memory of the fetch sessions of all clients, or of all followers. A session's size is
+// its number of partitions, and its cost is its memory in bytes.
 //
 // It is safe for concurrent use. A fetch locks mu only to open or end a session, or to change its size or cost.
 type sessionCache struct {
@@ -22,7 +22,7 @@ type sessionCache struct {
 	members    map[int32]*session // the sessions, by id
 	partitions int                // the number of partitions in all members
 	candidates []int32            // sessions that may be evicted, the least valuable first
-	rankedAt   time.Time          // when candidates was computed
+	rankedAt   time.Time
 }
 
 func (c *sessionCache) init(slots int, bytes int64) {

@@ -6,8 +6,6 @@ import (
 	"time"
 )
 
-// This file chooses the fetch sessions that make room for a new one.
-
 // worth says how valuable a session is. Sessions with a lower worth are evicted first.
 type worth int
 

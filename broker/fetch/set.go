@@ -147,7 +147,6 @@ func (s *partitionSet) newIndex() uint32 {
 	return uint32(len(s.entries) - 1)
 }
 
-// remove removes a partition.
 func (s *partitionSet) remove(k Key) {
 	t := s.topics[s.topicKey(k)]
 	if t == nil {
@@ -186,7 +185,6 @@ func (s *partitionSet) setDownload(index uint32, download *replica.Pending) {
 	}
 }
 
-// needsDownload reports whether any partition waits for a download from tiered storage.
 func (s *partitionSet) needsDownload() bool { return s.lastDownload != nil }
 
 // close ends all watches, and gives back the memory.

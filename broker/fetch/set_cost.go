@@ -25,9 +25,8 @@ const smallSetPartitions = FewResults
 
 // charge counts a set without a session in a budget until discharge, and reports whether it fits. A later call counts only the change.
 //
-// A small set always fits, even if it exceeds the budget. The excess is bounded, because a connection has only one set without
-// a session. And a refusal would save nothing: the fetch would then keep only a bit for each partition (see lightWaits), but that
-// kind of wait has a fixed cost near that of a small set.
+// A small set always fits, even if it exceeds the budget. The excess is bounded, because a connection has only one set without a
+// session. And a refusal would save nothing, because a light wait has a fixed cost near that of a small set.
 func (s *partitionSet) charge(b *budget.Counter) bool {
 	more := s.cost() - s.charged
 	switch {

@@ -2,8 +2,6 @@ package fetch
 
 import "github.com/gracchus-mq/gracchus/security/acl"
 
-// This file applies a Fetch request to a partitionSet. It queues the partitions that the fetch must then read.
-
 // update applies an incremental request to the set of its session.
 func (s *partitionSet) update(req *Request) {
 	s.queueWrongPositions() // first, because the removals below could free indexes that are in s.wrongPositions

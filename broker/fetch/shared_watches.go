@@ -7,9 +7,8 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// When memory is short, waiting fetches do not each subscribe to the changes of their partitions. They share a table, which has
-// one such subscription, a watch, for each partition. Consumers share one table, and followers another. Such a "light" wait lasts
-// at most maxLightWait.
+// The fetches that wait lightly share a table, which has one watch for each partition. Consumers share one table, and followers
+// another.
 //
 // The watches are stored in blocks of 64, so that a block can note in one uint64 which of them a fetch waits for. A watch also keeps
 // its partition's high watermark and other offsets, for the responses.

@@ -5,11 +5,6 @@ import (
 	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
-// A request must pass some limits before its handler runs. Most are semaphores, whose permits are called slots. A Route is the
-// handler of one API key. It has two lanes, one for clients and one for brokers, so that clients cannot take the slots of brokers.
-// A lane limits how many requests are handled at a time, and the memory of their responses. Expensive fetches of clients first
-// need a slot in fetchQueues, which keeps them from taking all processors.
-
 // admission records which shared resources the current request of a connection holds: slots, reserved memory and room
 // for its response. Only the reader goroutine of the connection uses it.
 type admission struct {
@@ -33,18 +28,18 @@ func (a *admission) enter(c *conn, route *Route, b *budgets, size int) error {
 		return nil
 	}
 	a.lane = route.clients
-	if b == &c.srv.brokers { // the connection is another broker's
+	if b == &c.srv.brokers {
 		a.lane = route.brokers
 	}
-	if route.Records && a.lane == route.clients { // a client's fetch; only fetches have responses with records
+	if route.Records && a.lane == route.clients {
 		if err := a.acquireFetchSlot(c, route, size); err != nil {
 			return err
 		}
 	}
-	if err := a.acquireSlot(c); err != nil { // a slot of the lane
+	if err := a.acquireSlot(c); err != nil {
 		return err
 	}
-	if err := a.lane.waitToBuild(c); err != nil { // waits until there is memory for another response
+	if err := a.lane.waitToBuild(c); err != nil {
 		return err
 	}
 	a.building = true
@@ -57,10 +52,10 @@ func (a *admission) enter(c *conn, route *Route, b *budgets, size int) error {
 func (a *admission) acquireFetchSlot(c *conn, route *Route, size int) error {
 	next, complete := c.frames.nextKey() // the API key of the next request, if that has already arrived
 	if complete && next == int16(route.Key) {
-		a.pipelinesFetches = true // queueFor looks at this
+		a.pipelinesFetches = true
 	}
 	queue := c.srv.fetchQueues.queueFor(c, size)
-	if queue == nil { // the fetch is not expensive
+	if queue == nil {
 		return nil
 	}
 	if err := c.acquire(queue); err != nil {
@@ -110,7 +105,6 @@ func (a *admission) releaseReserved() {
 	}
 }
 
-// release releases everything that was counted for the request.
 func (a *admission) release() {
 	a.releaseFetchSlot()
 	a.releaseSlot()

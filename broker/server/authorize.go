@@ -7,9 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/audit"
 )
 
-// This file checks requests against the ACLs. A route is the server's entry for one API. An "internal" listener serves only the
-// broker's own process, and no ACLs apply to it. cfg.ACLs is nil if the broker has no authorizer.
-
 // Rights declares which operations the handler of a route may check against the ACLs. It grants nothing to a client. It is indexed by
 // the type of resource, of which acl.User is the last.
 type Rights [acl.User + 1]acl.Operations

@@ -7,10 +7,9 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 )
 
-// A backlog is a range of records that is not in the page cache, so it has to be read from the disk. A consumer that reads
-// a backlog could use up the disk and a processor, and producers would wait behind it. While producers are active, the
-// server therefore sends such responses in small pieces and at a limited rate. Records from tiered storage are treated as
-// a backlog too.
+// A consumer that reads a backlog could use up the disk and a processor, and producers would wait behind it. While producers
+// are active, the server therefore sends such responses in small pieces and at a limited rate. Records from tiered storage are
+// treated as a backlog too.
 const (
 	// A consumer's connection pauses after each response with a backlog, for about as long as the response took. The pause is shorter
 	// if it would slow the consumer below minBacklogRate, and longer if the consumer would exceed maxBacklogRate. Both are in bytes

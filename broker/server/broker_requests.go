@@ -30,7 +30,7 @@ func (c *conn) claimsBroker(h *protocol.RequestHeader) bool {
 	switch h.Key {
 	case protocol.Fetch:
 		return isFetcherID(h.ClientID)
-	case protocol.ApiVersions: // brokers also send it as a probe, to test that this broker lives
+	case protocol.ApiVersions: // brokers also send it as a probe
 		return isFetcherID(h.ClientID) || isBrokerID(h.ClientID) || h.ClientID == protocol.ProbeClientID
 	case protocol.ListOffsets, protocol.OffsetForLeaderEpoch:
 		return isFetcherID(h.ClientID) || isBrokerID(h.ClientID)

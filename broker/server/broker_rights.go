@@ -6,7 +6,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file decides whether a peer may send the requests that only brokers send. cfg.ACLs is nil if the broker has no authorizer.
+// This file decides whether a peer may send the requests that only brokers send.
 
 // hasBrokerRights reports whether the client counts as a broker. One of two checks decides:
 //   - With an authorizer, servesBrokers is always true. The client needs the right ClusterAction, even on an inter-broker listener.

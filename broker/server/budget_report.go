@@ -4,8 +4,6 @@ import (
 	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
-// This file reports, for the metrics, how full the server's budgets are. A budget is a limit on a resource that connections share.
-
 // Budgets returns the usage of all limits of the server, under their names in the metrics.
 func (s *Server) Budgets() []sysbudget.Usage {
 	all := []sysbudget.Usage{
@@ -22,10 +20,10 @@ func (s *Server) Budgets() []sysbudget.Usage {
 	return append(all, s.brokers.usages("broker")...)
 }
 
-// slotUsage reports two kinds of slots as one budget, named "handlers". A slot is the permission to run one request.
+// slotUsage reports two kinds of slots as one budget, named "handlers".
 //
-//   - A route, the handler of one API key, may have only Route.MaxConcurrent slots. The report has the largest such limit, the largest
-//     number of slots in use, and the sum of the waits.
+//   - A route may have only Route.MaxConcurrent slots. The report has the largest such limit, the largest number of slots in use, and
+//     the sum of the waits.
 //   - Clients that are suspected of not reading their responses share one slot for their fetches, nonReaders. The report adds only
 //     how often (Full) and how long (Waited) they have waited for it.
 func (s *Server) slotUsage() sysbudget.Usage {

@@ -9,8 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security"
 )
 
-// This file connects the server with the table of clients (package clienttable). The table groups connections into
-// applications, by their user, address and client id, and counts their requests.
+// This file connects the server with the table of clients (package clienttable).
 
 // Clients returns the table of the applications that use the server.
 func (r *Request) Clients() *clienttable.Table { return r.conn.srv.applications }
@@ -58,7 +57,7 @@ func (c *conn) describe() string {
 }
 
 // identify assigns the connection to an application. It does nothing while the client is still authenticating, or for the
-// broker's connections to itself, which use an internal listener.
+// broker's connections to itself.
 func (c *conn) identify(h *protocol.RequestHeader) {
 	if c.listener.Internal || c.auth != nil {
 		return

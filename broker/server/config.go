@@ -13,7 +13,7 @@ import (
 )
 
 // Config configures a server. A field with 0 gets the default given here. Most sizes in bytes limit the memory for one purpose, and
-// apply twice: once to all clients, and once to all brokers. A frame is a request as it arrives on the wire.
+// apply twice: once to all clients, and once to all brokers.
 type Config struct {
 	MaxFrameBytes           int32         // socket.request.max.bytes; default 100 MiB
 	InFlightBytes           int64         // for all frames larger than 8 KiB; default 112 MiB
@@ -42,7 +42,7 @@ type Config struct {
 	// FromBroker reports whether another broker runs at an address. This recognizes brokers even on the listeners for clients.
 	// The function may wait, for example for a DNS lookup, but only until ctx ends. If it is nil, no address counts as a broker's.
 	FromBroker func(ctx context.Context, host string) bool
-	Probe      ProbeHandler // responds when another broker tests whether this one is alive; nil treats that as any other request
+	Probe      ProbeHandler // responds to probes; nil treats them as any other request
 	// The server remembers the topics that each client application uses, but only those for which TopicExists returns true.
 	// The function must not wait. If it is nil, the server remembers none.
 	TopicExists func(topic string) bool

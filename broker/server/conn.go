@@ -13,8 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/quota"
 )
 
-// conn is the state of one connection. One goroutine, the reader, reads its requests (frames) and runs their handlers. A frame is
-// "large" if it does not fit the connection's small read buffer, the "chunk".
+// conn is the state of one connection.
 //
 // Only the reader uses the fields that change, unless a field is atomic, has a lock of its own, or has a comment that says otherwise.
 // Every idle connection keeps this struct in memory, so TestConnSize limits its size.
@@ -78,7 +77,7 @@ func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 		rights:    acl.NewCache(acl.Unrestricted),
 		client:    &clienttable.Connection{},
 	}
-	if s.cfg.ACLs != nil && !l.Internal { // an Internal listener serves the broker's requests to itself, without ACLs or limits
+	if s.cfg.ACLs != nil && !l.Internal {
 		c.aclHost = acl.Host(c.host)
 		c.rights = acl.Cache{} // no longer unrestricted; updateRights fills it for each request
 	}

@@ -77,8 +77,8 @@ func (c *conn) reset() {
 // finish ends the connection. err is nil if it ends normally.
 func (c *conn) finish(err error) {
 	if err == nil {
-		// The server drains or the client has closed its side. Respond to the outstanding requests now,
-		// without waiting for more data. A "delayed" response is one that waits, such as that of a fetch without records.
+		// The server drains or the client has closed its side. Respond to the outstanding requests now, without waiting for
+		// more data.
 		c.responses.hurryDelayed()
 		err = c.responses.waitEmpty()
 	}

@@ -12,9 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file has the loop in which a connection's reader goroutine reads one frame (a request) after the other. Responses keep the
-// order of the requests. Those that cannot be written at once wait in the queue c.responses.
-
 // read handles requests until the connection ends, or becomes idle. On a server with many connections, an idle one has no goroutine,
 // which saves memory. c.srv.idle watches its socket, and calls read in a new goroutine when bytes arrive.
 func (c *conn) read() {
@@ -50,7 +47,7 @@ func (c *conn) loop() error {
 		}
 		c.frames.release()
 		c.rights.Release() // so that an idle connection does not keep replaced ACLs in memory
-		if c.ending() {    // the server stops, or the listener was removed
+		if c.ending() {
 			return nil
 		}
 		c.frames.returnWhenIdle = c.mayBeIdleAtOnce()
@@ -64,7 +61,6 @@ func (c *conn) mayBeIdleAtOnce() bool {
 	return isYoung && c.srv.idle.accepts(c)
 }
 
-// readFailed returns the result of loop after a frame could not be read.
 func (c *conn) readFailed(err error) error {
 	switch {
 	case err == errIdle:

@@ -8,10 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file takes one request from its frame, the bytes that the client has sent, to its handler. It runs in the connection's reader
-// goroutine. A "route" is the server's entry for one API key. A quota can "throttle" a connection, which then pauses between requests.
-
-// handleFrame handles the request in a frame.
 func (c *conn) handleFrame(frame []byte) error {
 	h, body, err := protocol.ParseRequestHeaderReusing(frame, c.request.Header.ClientID)
 	if err != nil {
@@ -30,7 +26,7 @@ func (c *conn) handleFrame(frame []byte) error {
 			return errClosed
 		}
 	}
-	// A probe is a request with which another broker tests whether this one is alive. It bypasses the limits and waits below.
+	// A probe bypasses the limits and waits below.
 	if probe := c.srv.cfg.Probe; probe.accepts(c, h, body) {
 		err := probe.serve(c, h, body)
 		c.countRequest(&h, len(frame)) // afterwards, because it may wait for a lock
@@ -54,7 +50,6 @@ func (c *conn) handleFrame(frame []byte) error {
 	if err := c.waitThrottled(); err != nil {
 		return err
 	}
-	// Wait until the limits on memory and on concurrent requests admit this request.
 	if err := c.admission.enter(c, route, c.budgetsFor(&h), len(frame)); err != nil {
 		return err
 	}
@@ -115,7 +110,6 @@ func (c *conn) handle(r *Request) (err error) {
 	return r.route.Handle(c.ctx, r)
 }
 
-// panicError is a panic of a handler.
 type panicError struct {
 	value any
 	stack []byte

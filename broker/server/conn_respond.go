@@ -22,13 +22,13 @@ func (c *conn) respond(r *Request, queueEmpty bool) error {
 	}
 	var response *Response
 	switch r.outcome {
-	case outcomeSilent: // the request gets no response
-		c.throttle(&r.usage, nil) // applies the quotas
+	case outcomeSilent:
+		c.throttle(&r.usage, nil)
 		times := r.timingAfterHandler()
 		times.recordWithoutResponse()
 		c.admission.release()
 		return nil
-	case outcomeQueued: // the handler has put the response into the queue
+	case outcomeQueued:
 		c.admission.release()
 		return nil
 	case outcomeEncoded:
@@ -47,7 +47,7 @@ func (c *conn) respond(r *Request, queueEmpty bool) error {
 	times := r.timingAfterHandler()
 	c.admission.release()
 	queued := c.responses.push(response, int64(len(r.Body)), times)
-	queued.Release() // marks the response as ready, so the queue sends it after the earlier ones
+	queued.Release()
 	return nil
 }
 
@@ -56,7 +56,7 @@ func (c *conn) respond(r *Request, queueEmpty bool) error {
 func (c *conn) writeDirectly(r *Request, response *Response) (err error) {
 	times := r.timingAfterHandler()
 	c.single[0] = response
-	// A lane has the limits of one API key. During the write, a large response counts against the lane's memory budget.
+	// During the write, a large response counts against the lane's memory budget.
 	lane := response.lane
 	isCounted := lane.beginSending(c, c.single[:])
 	c.admission.release()

@@ -12,7 +12,7 @@ import (
 // serve runs in the first reader goroutine of a connection. It performs the TLS handshake and the authentication, and then
 // reads requests.
 func (c *conn) serve() {
-	if c.ending() { // the server stops, or the listener was removed
+	if c.ending() {
 		c.close()
 		c.srv.forget(c)
 		return
@@ -39,14 +39,14 @@ func (c *conn) serve() {
 			return
 		}
 	}
-	err := c.authenticate(nil) // nil: no frame has been read yet
+	err := c.authenticate(nil)
 	c.handshakeDeadline.Store(0)
 	if err != nil {
 		c.finish(err)
 		return
 	}
 	c.checkClaim()
-	c.identifyAfterLogin() // enters the client into the table of clients
+	c.identifyAfterLogin()
 	c.read()
 }
 

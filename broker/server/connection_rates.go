@@ -31,8 +31,7 @@ func (s *Server) mayConnect(l *Listener, nc net.Conn) bool {
 
 const tooFastFromAddress = "too many connections per second from this address"
 
-// countForListenerRate counts a connection of a listener, and returns how long the listener has to wait. An Internal listener, which
-// serves the broker's requests to itself, has no limits.
+// countForListenerRate counts a connection of a listener, and returns how long the listener has to wait.
 func (s *Server) countForListenerRate(l *Listener) time.Duration {
 	if s.cfg.ConnectionRates == nil || l.Internal {
 		return 0

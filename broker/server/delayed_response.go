@@ -8,9 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A connection sends its responses in the order of the requests, from a queue. A handler that must wait, such as that of
-// a fetch without records, calls Delay to keep its place in that queue, and returns. Any goroutine can fill the place later.
-
 // responseHeader has the data that is needed to create a response to a request, also after its handler has returned.
 type responseHeader struct {
 	pool        *bufferPool
@@ -51,12 +48,12 @@ type DelayedResponse struct {
 // Delay reserves a place in the response queue for a response that does not exist yet. The handler has to bound
 // the memory that it keeps meanwhile.
 //
-// stopWaiting is called when the wait should end: the client has closed its side, the broker begins to stop (it "drains"), or
-// the connection is closed. It may be called several times, and before Delay returns. The caller must then call Send or Drop
-// soon, because the connection cannot end until one of them is called.
+// stopWaiting is called when the wait should end: the client has closed its side, the server drains, or the connection is
+// closed. It may be called several times, and before Delay returns. The caller must then call Send or Drop soon, because the
+// connection cannot end until one of them is called.
 func (r *Request) Delay(stopWaiting func()) *DelayedResponse {
 	c := r.conn
-	r.Pause() // the wait does not count against the client's quota for request time
+	r.Pause()
 	l := &DelayedResponse{usage: r.usage, header: r.responseHeader(), conn: c}
 	r.outcome = outcomeQueued
 	l.slot = c.responses.pushDelayed(stopWaiting, r.timingAfterHandler())

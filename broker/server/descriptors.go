@@ -26,8 +26,7 @@ func (unlimitedDescriptors) Borrow() bool    { return true }
 func (unlimitedDescriptors) Return()         {}
 func (unlimitedDescriptors) CloseIdle() bool { return false }
 
-// descriptorsOf returns the descriptors of a listener's connections. An Internal listener serves the broker's requests to
-// itself within the process, so its connections need no descriptor.
+// descriptorsOf returns the descriptors of a listener's connections.
 func (s *Server) descriptorsOf(l *Listener) Descriptors {
 	if l.Internal || s.cfg.Descriptors == nil {
 		return unlimitedDescriptors{}
@@ -47,7 +46,7 @@ func (s *Server) borrowDescriptor(l *Listener) bool {
 		return true
 	}
 	s.logWait(l, "the broker may not open more files: raise ulimit -n, or LimitNOFILE of the service")
-	if s.conns.mayEvictOthers(l) { // l is the inter-broker listener, and clients have another listener
+	if s.conns.mayEvictOthers(l) {
 		s.conns.closeIdlest()
 	}
 	return false

@@ -2,6 +2,21 @@
 // bounded frames, hands each request to the [Route] of its API key, which has the
 // handler, and writes the responses in the order of the requests.
 //
+// # Words
+//
+//   - A frame is one request on the wire: a size field of 4 bytes, and that many bytes.
+//   - The chunk is the small pooled buffer into which a connection reads. A frame that does not fit there is large, and gets a
+//     buffer of its own, the body.
+//   - A slot is a permit of a semaphore.
+//   - A lane has the limits that the requests of one route share. Each route has one for clients and one for brokers, so that
+//     clients cannot hold brokers up.
+//   - An internal listener serves the broker's requests to itself. No limits and no ACLs apply to it.
+//   - A connection drains when the server stops or its listener is removed: it sends its responses, and reads no more requests.
+//   - The overflow holds the connections of the inter-broker listener for which the connection limits have no room.
+//   - A backlog is a range of records that is not in the page cache.
+//
+// Package internal/sys/budget defines the words of budgets, and package cluster/failover what a probe is.
+//
 // # Goroutines
 //
 // Each connection has one reader goroutine. It reads a frame, finds the route and runs the

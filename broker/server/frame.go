@@ -12,9 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/nowait"
 )
 
-// A frame is one request on the wire: a size field of 4 bytes, and that many bytes. A connection reads into a small pooled buffer,
-// the chunk. A frame that does not fit there is large, and gets a buffer of its own, the body.
-
 const (
 	// sizeFieldBytes is the length of the size field before a frame.
 	sizeFieldBytes = 4
@@ -161,7 +158,6 @@ func (f *frameReader) readSmall(size int) ([]byte, error) {
 	return frame, nil
 }
 
-// buffered returns the bytes of the chunk that are not consumed yet.
 func (f *frameReader) buffered() []byte { return f.chunk.b[f.r:f.w] }
 
 // peekSize decodes the size field with which the buffered bytes begin.

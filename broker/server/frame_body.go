@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// This file reads a large frame: a request that does not fit the chunk, which is the connection's small read buffer. Such a frame gets
-// a buffer of its own, the body. Its memory counts against budgets that the connections share (see frame_memory.go).
+// This file reads a large frame. Its memory counts against budgets that the connections share (see frame_memory.go).
 
 // The body begins as large as the connection's largest frame so far, because the next frame is probably similar. These are the
 // bounds of that first size.
@@ -85,7 +84,7 @@ func (f *frameReader) fillBody(into []byte) (int, error) {
 		return f.conn.Read(into)
 	}
 	f.bodyFree = into
-	err := f.awaitSocket(f.bodyCallback) // runs tryReadBody until it returns true
+	err := f.awaitSocket(f.bodyCallback)
 	f.bodyFree = nil
 	if err != nil {
 		return 0, err
@@ -96,7 +95,7 @@ func (f *frameReader) fillBody(into []byte) (int, error) {
 // tryReadBody reads the bytes that have arrived into f.bodyFree, and sets f.bodyBytesRead and f.readErr. It returns false if its
 // caller has to wait for bytes.
 func (f *frameReader) tryReadBody(fd uintptr) (done bool) {
-	defer f.transfer.end(f.transfer.begin()) // measures the time spent on reading
+	defer f.transfer.end(f.transfer.begin())
 	f.bodyBytesRead, f.readErr = f.readNow(fd, f.bodyFree)
 	if f.bodyBytesRead == 0 && f.readErr == nil {
 		f.readErr = io.EOF

@@ -7,8 +7,7 @@ import (
 	"syscall"
 )
 
-// This file fills the chunk of a frameReader: the small pooled buffer into which a connection reads its frames (requests).
-// f.chunk.b[f.r:f.w] has been read from the socket, and is not consumed yet. f.raw is nil unless the connection is a TCP socket.
+// This file fills the chunk of a frameReader.
 //
 // The reader goroutine of an idle connection may end, to save memory. That takes three steps:
 //
@@ -40,7 +39,7 @@ func (f *frameReader) bufferAtLeast(n int) error {
 func (f *frameReader) fillChunk() error {
 	if f.raw != nil {
 		f.readErr = nil
-		if err := f.awaitSocket(f.chunkCallback); err != nil { // runs tryReadChunk
+		if err := f.awaitSocket(f.chunkCallback); err != nil {
 			return err
 		}
 		if f.readErr != nil {
@@ -74,14 +73,14 @@ func (f *frameReader) awaitSocket(callback func(fd uintptr) bool) error {
 		if !staysOpen {
 			return err
 		}
-		f.returnWhenIdle = true // the connection has been idle for long
+		f.returnWhenIdle = true
 	}
 }
 
 // tryReadChunk reads the bytes that have arrived into the chunk. It returns false if its caller has to wait for bytes. Otherwise it
 // has either read some, or set f.readErr.
 func (f *frameReader) tryReadChunk(fd uintptr) (done bool) {
-	defer f.transfer.end(f.transfer.begin()) // measures the time spent on reading
+	defer f.transfer.end(f.transfer.begin())
 	f.takeChunk()
 	n, err := f.readNow(fd, f.chunk.b[f.w:])
 	switch {

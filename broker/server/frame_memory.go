@@ -18,10 +18,9 @@ const (
 	fastFill = 100 * time.Millisecond
 )
 
-// frameBudgets limits the memory for large frames. A frame is one request as it arrives, and it is large if it does not fit the
-// connection's small read buffer. A frame keeps its memory for as long as its client takes to send it. If all frames waited for
-// one budget, slow clients would hold all the memory, and fast clients would wait for them. The memory is therefore split into
-// parts:
+// frameBudgets limits the memory for large frames. A frame keeps its memory for as long as its client takes to send it. If all
+// frames waited for one budget, slow clients would hold all the memory, and fast clients would wait for them. The memory is
+// therefore split into parts:
 //
 //  1. A frame first takes memory from the part "early", step by step as its bytes arrive. No frame ever waits for this part.
 //  2. If that part is used up, the rest of the frame collects in the socket, until all of it or maxInSocket bytes have arrived.

@@ -12,8 +12,8 @@ import (
 // reader of an idle connection therefore ends, and the connection waits in idleConns. One goroutine, that of the poller,
 // watches the sockets of all these connections.
 //
-// A connection gets a new reader when its socket is readable. It also gets one when it is closed or "drains", because only a
-// reader can end it. A connection drains when the server stops or its listener was removed.
+// A connection gets a new reader when its socket is readable. It also gets one when it is closed or drains, because only a
+// reader can end it.
 const (
 	// With at most manyConns connections, all of them keep their readers.
 	manyConns = 128
@@ -80,7 +80,6 @@ func (s *idleConns) wake(number uint64) {
 	s.spawn(c.read)
 }
 
-// has reports whether a connection is in the set.
 func (s *idleConns) has(c *conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

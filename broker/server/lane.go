@@ -6,8 +6,7 @@ import (
 	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
-// lane holds the limits that the requests of one API key share. Each Route (the handler of an API key) has two lanes,
-// one for clients and one for brokers, so that clients cannot take the slots that brokers need.
+// lane holds the limits that the requests of one API key share.
 type lane struct {
 	handling     *sysbudget.Slots // a semaphore for the requests that are handled at the same time; nil if there is no limit
 	budget       *responseBudget  // limits the memory of responses that are being sent; other lanes share it
@@ -16,7 +15,7 @@ type lane struct {
 
 func newLane(route *Route, b *budgets) *lane {
 	l := &lane{budget: b.responses}
-	if route.Records { // responses with records, such as those of Fetch, have a budget of their own
+	if route.Records {
 		l.budget = b.fetchResponses
 	}
 	if route.MaxConcurrent > 0 {

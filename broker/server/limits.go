@@ -39,8 +39,8 @@ func (l *Limits) maxFrom(host string) int {
 	return cmp.Or(l.MaxPerIP, math.MaxInt)
 }
 
-// connSet has the open connections and applies the limits. It is safe for concurrent use. A listener's goroutine calls waitRoom
-// before it accepts a connection, and admit afterwards. Internal listeners, which serve the broker's requests to itself, have no limits.
+// connSet has the open connections and applies the limits. It is safe for concurrent use. A listener's goroutine calls waitRoom before
+// it accepts a connection, and admit afterwards.
 //
 // With Config.OverflowConnections, the inter-broker listener does not wait. It calls addUncounted at once, and admit when there is room.
 type connSet struct {
@@ -116,7 +116,6 @@ func (s *connSet) waitRoom(l *Listener) bool {
 	return !s.closed && !l.isRemoved()
 }
 
-// hasRoom reports whether the listener may have another connection now.
 func (s *connSet) hasRoom(l *Listener) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

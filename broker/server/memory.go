@@ -4,13 +4,13 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A budget is a limit on a resource that connections share. This file groups the budgets for memory, and chooses those of a request.
+// This file groups the budgets for memory, and chooses those of a request.
 
 // budgets is the memory for one kind of connection. A server has three such sets: for clients, for brokers, and for connections
 // that are not authenticated yet. They are separate so that one kind cannot take the memory of another.
 type budgets struct {
-	frames frameBudgets // for large requests while they are read from the socket; a frame is a request with its size field
-	work   *budget      // for requests that are being handled
+	frames frameBudgets
+	work   *budget // for requests that are being handled
 
 	// These two are nil for unauthenticated connections. Responses to such connections count against the clients' budgets.
 	responses      *responseBudget // for responses without records
@@ -23,7 +23,7 @@ func newBudgets(cfg *Config) budgets {
 	return budgets{
 		frames:         newFrameBudgets(cfg.InFlightBytes),
 		work:           newBudget(cfg.WorkBytes),
-		responses:      newResponseBudget(cfg.ResponseBytes, nil), // nil: without those two limits
+		responses:      newResponseBudget(cfg.ResponseBytes, nil),
 		fetchResponses: newResponseBudget(cfg.FetchResponseBytes, limits),
 	}
 }

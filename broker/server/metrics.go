@@ -39,7 +39,7 @@ func (s *Server) WriteMetrics(w *metrics.Writer) {
 // writeQueues writes how many requests and responses wait, and for what.
 func (s *Server) writeQueues(w *metrics.Writer) {
 	// Count the requests that wait in three places: the queues of expensive fetches, the handlers' slots, and the memory budgets of
-	// responses. A fetch is expensive if it is large, or if its client might not read the response (nonReaders).
+	// responses.
 	waiting := s.fetchQueues.nonReaders.Waiting() + s.fetchQueues.large.Waiting()
 	for _, slots := range s.handlerSlots() {
 		waiting += slots.Waiting()
@@ -67,7 +67,7 @@ func (q *responseQueue) count(delayed map[protocol.APIKey]int64) (ready int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, r := range q.responses {
-		if r.released { // it no longer waits, and may be sent
+		if r.released {
 			ready++
 		} else {
 			delayed[r.timing.key]++
@@ -145,7 +145,7 @@ func (s *Server) writeSoftware(w *metrics.Writer, prefix string) {
 			key.name = shortened(id.Software)
 			key.version = shortened(id.Version)
 		}
-		if software[key] == 0 && len(software) >= maxSoftware { // a further library beyond the limit
+		if software[key] == 0 && len(software) >= maxSoftware {
 			key.name = "other"
 			key.version = "other"
 		}

@@ -70,20 +70,19 @@ func (e *overflowEntry) state() overflowState {
 	return e.decision
 }
 
-// takes reports whether the connections of a listener go through the overflow. An Internal listener carries only the requests that the
-// broker sends to itself.
+// takes reports whether the connections of a listener go through the overflow.
 func (o *overflow) takes(l *Listener) bool {
 	return l.InterBroker && !l.Internal && o.srv.cfg.OverflowConnections > 0
 }
 
 // serve starts the reader of a new connection, whether it is admitted at once or not. It does not wait.
 func (o *overflow) serve(c *conn) {
-	if o.srv.conns.locksOut(c.host) { // this address may have no connection at all
+	if o.srv.conns.locksOut(c.host) {
 		c.logFailure("connection refused", tooManyFromAddress)
 		c.close()
 		return
 	}
-	if !o.srv.conns.addUncounted(c) { // registers it without counting it against a limit; fails only if the server has closed
+	if !o.srv.conns.addUncounted(c) {
 		c.close()
 		return
 	}
@@ -188,7 +187,7 @@ func (o *overflow) decideWaiting() (done bool) {
 func (o *overflow) decide(e *overflowEntry) {
 	defer close(e.decided)
 	c := e.conn
-	if pause := o.srv.countForAddressRate(c.listener, c.host); pause != 0 { // its address connects too often
+	if pause := o.srv.countForAddressRate(c.listener, c.host); pause != 0 {
 		o.refuse(e, tooFastFromAddress, pause)
 		return
 	}

@@ -7,18 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// When the connection limits have no room, the inter-broker listener still accepts connections, and keeps them in the overflow. This
-// file makes sure that only brokers are served there. A client waits until its connection is admitted, or closed.
-//
-// c.overflowEntry is set while a connection is in the overflow. The entry begins in the first of these states. When the limits have
-// room, it changes to one of the other three, and its channel "decided" is closed.
-//
-//   - Waiting: a broker's requests are served, and a client's request waits.
-//   - Admitted: it is an ordinary connection now.
-//   - Refused: its address has too many connections, or connects too often. Nothing is served, and it will be closed.
-//   - Tolerated: it would be refused, but a broker runs at its address. A broker's requests are served, and a client's request closes it.
-//
-// A full overflow first closes the connections that show no sign of being a broker's. recordSign tells it about such signs.
+// This file makes sure that only brokers are served in the overflow. A client waits until its connection is admitted, or closed.
 
 // waitBeforeLogin waits until a connection in the overflow may begin its TLS handshake or authentication. Both use the resources
 // that the limits are meant to protect, and both come before the first request shows who has connected. A connection that

@@ -1,7 +1,7 @@
 package server
 
-// The overflow holds the connections beyond the connection limits, so that brokers can still connect. If it gets too full, it closes
-// the one that is least likely to be a broker's. For that, it keeps one list for each rank (o.byRank), with the oldest connection first.
+// A full overflow closes the connection that is least likely to be a broker's. For that, it keeps one list for each rank (o.byRank),
+// with the oldest connection first.
 
 // rank says how likely a connection is a broker's. It has one bit for each of two signs of a broker. The address has the higher bit,
 // and so counts more, because a client can imitate a broker's requests, but cannot choose its address.

@@ -7,8 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file finds out whether the records of a response must be read from the disk. If so, the consumer is reading a "backlog".
-// Its rate is then limited, so that producers need not wait for the disk.
+// This file finds out whether the records of a response are a backlog.
 
 // cachestat is the system call that counts the cached pages of a file's range. It is a variable, so that tests can refuse the call.
 var cachestat = unix.Cachestat

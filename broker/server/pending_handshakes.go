@@ -38,7 +38,7 @@ func (p *pendingHandshakes) init(cfg *Config) {
 // listener, the address and a claim can tell who connects. While the clients' instance is not busy, a broker may as well use it,
 // which saves the look-up of the address.
 func (s *Server) handshakesFor(c *conn) *pendingHandshakes {
-	isBrokerListener := s.conns.mayEvictOthers(c.listener) // true for the inter-broker listener, if clients have another one
+	isBrokerListener := s.conns.mayEvictOthers(c.listener)
 	if isBrokerListener {
 		return &s.brokerHandshakes
 	}
@@ -90,7 +90,6 @@ func (p *pendingHandshakes) markWaiting(c *conn) *list.Element {
 	return e
 }
 
-// unmarkWaiting records that a connection no longer waits for its client.
 func (p *pendingHandshakes) unmarkWaiting(e *list.Element) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

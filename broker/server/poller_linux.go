@@ -64,7 +64,6 @@ func (p *poller) remove(socket syscall.RawConn) {
 	_ = p.control(unix.EPOLL_CTL_DEL, socket) // fails if the socket is closed, which removes it, too
 }
 
-// control calls epoll_ctl for a socket.
 func (p *poller) control(operation int, socket syscall.RawConn) error {
 	p.operation = operation
 	if err := socket.Control(p.change); err != nil {
@@ -85,7 +84,7 @@ func (p *poller) run(readable func(number uint64)) {
 				continue
 			}
 			if n <= 0 {
-				return false // no event is pending: wait for the next one
+				return false
 			}
 			for _, e := range events[:n] {
 				readable(uint64(uint32(e.Fd)) | uint64(uint32(e.Pad))<<32) // joins the two halves of the number that add has stored

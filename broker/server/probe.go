@@ -6,8 +6,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// Brokers probe each other to detect broken links (see package failover). A probe is an ApiVersions request with a special
-// version and client id, and its content is in a tagged field.
+// A probe is an ApiVersions request with a special version and client id, and its content is in a tagged field.
 
 // maxProbeBytes bounds the body of a probe.
 const maxProbeBytes = 256
@@ -22,7 +21,7 @@ func (handler ProbeHandler) accepts(c *conn, h protocol.RequestHeader, body []by
 	if !isProbe || len(body) > maxProbeBytes || handler == nil {
 		return false
 	}
-	authenticating := c.auth != nil // c.auth is the SASL exchange that is under way
+	authenticating := c.auth != nil
 	// serve writes directly to the connection, so no earlier response may still be queued.
 	return !authenticating && c.responses.empty() && c.hasBrokerRights()
 }
@@ -50,6 +49,6 @@ func (handler ProbeHandler) serve(c *conn, h protocol.RequestHeader, body []byte
 	defer p.recycle()
 	p.Buf = resp.AppendTo(protocol.AppendResponseHeader(p.Buf, h.Key, h.Version, h.CorrelationID))
 	c.requestCount++
-	c.single[0] = p // an array in conn, which gives a slice of one response without an allocation
+	c.single[0] = p
 	return c.writeResponses(c.single[:])
 }

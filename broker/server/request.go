@@ -114,7 +114,7 @@ func (r *Request) NoResponse() { r.outcome = outcomeSilent }
 // goroutine. The bytes of p may still be changed before that call.
 func (r *Request) Queue(p *Response) *QueuedResponse {
 	r.outcome = outcomeQueued
-	r.conn.throttle(&r.usage, p) // applies the client's quotas, and writes the throttle time into p
+	r.conn.throttle(&r.usage, p)
 	return r.conn.responses.push(p, int64(len(r.Body)), r.timingAfterHandler())
 }
 

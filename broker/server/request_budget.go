@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// Some requests take much more memory while they are handled than their frames (their bytes on the wire) do. Their handlers
-// reserve this memory from the "work" budget before they allocate it, and wait if other requests use it.
+// Some requests take much more memory while they are handled than their frames do. Their handlers reserve this memory from the "work"
+// budget before they allocate it, and wait if other requests use it.
 //
 // The budget has WorkBytes, by default 64 MiB. A request that needs more takes the whole budget, and so is handled alone. A request
 // for the committed offsets of 30,000 topics must succeed, but not many such requests at the same time. Only a request above a second,
@@ -28,7 +28,7 @@ var errNoMemory = errors.New("no memory for the request: other large requests us
 // Reserve waits until n bytes are free for what the handler is about to allocate. They are released
 // when the response has been encoded. If Reserve fails, the handler must return that error, which closes the connection.
 func (r *Request) Reserve(ctx context.Context, n int) error {
-	if r.Listener.Internal { // the broker's requests to itself use no budgets
+	if r.Listener.Internal {
 		return nil
 	}
 	if err := r.conn.srv.checkOneRequest(r.Header.Key, n); err != nil {
@@ -59,11 +59,10 @@ func (s *Server) checkOneRequest(key protocol.APIKey, n int) error {
 // for long and need little memory meanwhile.
 func (r *Request) ReleaseReserved() { r.conn.admission.releaseReserved() }
 
-// Yield calls wait, and lets other requests run meanwhile. Only a limited number of requests of one API run at a time
-// (Route.MaxConcurrent), each in a "slot". Yield releases the request's slot, and waits for one again afterwards.
-// The request keeps its memory during the wait, and a drain of the server does not interrupt it.
+// Yield calls wait, and lets other requests run meanwhile. Yield releases the request's slot (Route.MaxConcurrent), and waits
+// for one again afterwards. The request keeps its memory during the wait, and a drain of the server does not interrupt it.
 func (r *Request) Yield(wait func()) {
-	r.Pause() // the wait does not count for the quota request_percentage
+	r.Pause()
 	defer r.Resume()
 	a := &r.conn.admission
 	// An expensive fetch holds a second slot, from fetchQueues. That one covers only the beginning of the fetch, so it is not taken again.

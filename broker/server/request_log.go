@@ -8,13 +8,12 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// logsRequests reports whether each request is logged.
 func (s *Server) logsRequests() bool {
 	return s.cfg.RequestLog != nil && s.cfg.RequestLog.Enabled(context.Background(), slog.LevelDebug)
 }
 
-// logRequest logs a request after its handler has returned. The body is not logged: it has records and
-// passwords. The broker's requests to itself, which come through an internal listener, are left out.
+// logRequest logs a request after its handler has returned. The body is not logged: it has records and passwords. The broker's
+// requests to itself are left out.
 func (c *conn) logRequest(began time.Time, h protocol.RequestHeader, size int) {
 	if c.listener.Internal {
 		return

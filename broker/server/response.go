@@ -71,7 +71,7 @@ type Response struct {
 	sent      int        // bytes of Buf that have been written; only for a response without file ranges
 	backing   *buffer    // the pooled buffer that Buf came from; Buf is put back into it when it returns to the pool
 	pool      *bufferPool
-	lane      *lane // the limits of the request's API, or nil; the response counts against their memory budget while it is sent
+	lane      *lane // may be nil; the response counts against the lane's memory budget while it is sent
 }
 
 // emptyResponses has recycled responses. With it, a Produce request allocates nothing.
@@ -164,7 +164,6 @@ func (p *Response) TruncateTo(n int) {
 // ResponsePool creates responses without a request or header, for tests and benchmarks of encoders.
 type ResponsePool struct{ pool bufferPool }
 
-// NewResponsePool returns an empty pool.
 func NewResponsePool() *ResponsePool { return &ResponsePool{} }
 
 // NewResponse returns an empty response.

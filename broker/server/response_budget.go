@@ -62,7 +62,6 @@ func (b *responseBudget) nextFreed() <-chan struct{} {
 	return b.freed
 }
 
-// wake wakes the waiting requests.
 func (b *responseBudget) wake() {
 	if b.waiting.Load() == 0 {
 		return

@@ -9,8 +9,8 @@ import (
 // This file makes a request wait, before its handler builds the response, while the memory for responses is used up. A fetch also
 // waits while too many responses with records are being built.
 //
-// A lane stands for one API key. The lanes of fetches share the responseBudget for records, and all others share a second one. Only
-// the budget for records limits how many responses are being built, in its fetchLimits. In the other, tryBeginBuilding always succeeds.
+// The lanes of fetches share the responseBudget for records, and all others share a second one. Only the budget for records limits how
+// many responses are being built, in its fetchLimits. In the other, tryBeginBuilding always succeeds.
 
 const (
 	// The requests of an API key do not wait while its responses take less than 1/keyShare of the budget. Such a key is
@@ -31,7 +31,7 @@ func (l *lane) waitToBuild(c *conn) error {
 	case l.lacksMemory(limit):
 		waitMetric = &b.shortages
 	case b.tryBeginBuilding():
-		return nil // the usual case: no wait
+		return nil
 	default: // a fetch, while too many responses are being built
 		waitMetric = &b.fetchLimits.buildShortages
 	}
@@ -123,7 +123,7 @@ func (b *responseBudget) tryBeginBuilding() bool {
 	if building <= b.fetchLimits.maxBuilding {
 		return true
 	}
-	b.decrementBuilding() // undoes the Add
+	b.decrementBuilding()
 	return false
 }
 

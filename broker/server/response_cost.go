@@ -4,8 +4,8 @@ import (
 	"bytes"
 )
 
-// This file counts responses against their memory budget while they are written to the socket. It never blocks. A lane stands for
-// one API key. Several lanes share one responseBudget, and each lane also counts its own part.
+// This file counts responses against their memory budget while they are written to the socket. It never blocks. Several lanes
+// share one responseBudget, and each lane also counts its own part.
 
 // responseCost is the memory and the open files that responses hold while they are sent.
 type responseCost struct{ bytes, files int64 }
@@ -13,7 +13,7 @@ type responseCost struct{ bytes, files int64 }
 // beginSending counts responses that are about to be written. If it returns true, the caller must call endSending. A connection
 // has only one such write at a time, so endSending can look up the cost by the connection.
 func (l *lane) beginSending(c *conn, responses []*Response) bool {
-	if l == nil { // the broker's requests to itself have no lane, and are not limited
+	if l == nil {
 		return false
 	}
 	b := l.budget

@@ -15,10 +15,9 @@ const flushBatch = 64
 
 // responseQueue keeps the responses of one connection in the order of their requests.
 //
-// Only the reader (the goroutine that reads the connection's requests) adds responses. Any goroutine may "release" a response,
-// which allows it to be sent. If it is the only response in the queue, the releasing goroutine writes as much of it as the socket
-// takes without blocking. The other queued responses are written by a "flusher": a goroutine that writes the released responses at the
-// front of the queue. At most one flusher runs at a time.
+// Only the reader adds responses. Any goroutine may "release" a response, which allows it to be sent. If it is the only response in
+// the queue, the releasing goroutine writes as much of it as the socket takes without blocking. The other queued responses are written
+// by a "flusher": a goroutine that writes the released responses at the front of the queue. At most one flusher runs at a time.
 //
 // The reader may bypass the queue and write a response itself, but only while the queue is empty. So no two goroutines write at once.
 type responseQueue struct {
@@ -134,7 +133,7 @@ func (qr *QueuedResponse) Response() *Response { return qr.response }
 
 // flush writes released responses until the oldest one is not released yet.
 func (q *responseQueue) flush() {
-	growstack.ForAppend() // grows the new goroutine's stack in one step; sending a file needs as much stack as an append to a log
+	growstack.ForAppend()
 	var batch []*Response
 	for {
 		batch = q.nextBatch(batch[:0])
@@ -221,7 +220,6 @@ func (q *responseQueue) dropReleased() {
 	q.responses = kept
 }
 
-// close closes the queue and ends all waits.
 func (q *responseQueue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

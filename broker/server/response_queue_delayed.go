@@ -1,7 +1,7 @@
 package server
 
-// A connection sends its responses in the order of the requests. A delayed response has its place in that queue, but does not exist
-// yet, like that of a fetch that waits for records. Its owner ends the delay with send, or with abandon.
+// A delayed response has its place in the queue, but does not exist yet, like that of a fetch that waits for records. Its owner
+// ends the delay with send, or with abandon.
 
 // pushDelayed reserves the place at the end of the queue for a delayed response. stopWaiting asks its owner to hurry.
 func (q *responseQueue) pushDelayed(stopWaiting func(), t timing) *QueuedResponse {
@@ -34,7 +34,7 @@ func (qr *QueuedResponse) markNotDelayed() {
 	qr.stopWaiting = nil
 	qr.queue.numDelayed--
 	if qr.queue.numDelayed == 0 && qr.queue.closed {
-		qr.queue.changed.Broadcast() // wakes waitDelayed
+		qr.queue.changed.Broadcast()
 	}
 }
 

@@ -12,8 +12,8 @@ import (
 // therefore get smaller instead. Each response gets its "room", which is a limit on its bytes of records. The room is a
 // fraction of what is free, so the budget does not run out, and consumers that keep fetching end up with equal shares.
 //
-// Records are either copied into memory, or sent from their file with sendfile. However full the budget is, a response gets
-// the room minRoom, and at least one batch. It then needs only the smallest buffer (a "chunk"), and one file if the batch is larger.
+// Records are either copied into memory, or sent from their file with sendfile. However full the budget is, a response gets the room
+// minRoom, and at least one batch. It then needs only a chunk, and one file if the batch is larger.
 const (
 	// A response usually gets 1/4 of what is free. When memory is short, it gets 1/128.
 	usualDivisor   = 4
@@ -40,7 +40,7 @@ type fetchLimits struct {
 // whose responses have records (Route.Records) are allowed to call ResponseRoom, and only once for a request.
 func (r *Request) ResponseRoom(wanted int32) int32 {
 	a := &r.conn.admission
-	if a.lane == nil { // the lane has the budgets for the request's API; the broker's requests to itself have no lane and no limit
+	if a.lane == nil {
 		return wanted
 	}
 	if wanted <= 0 {

@@ -8,10 +8,9 @@ import (
 	"time"
 )
 
-// A frame is a request as it arrives on the wire. A large frame first takes memory step by step, as its bytes arrive. When the
-// budget for such steps is used up, the frame waits for a second budget. From that one it takes the memory for all its remaining
-// bytes, its "remainder", at once. This file has the second budget, and keeps slow clients from occupying it. frame_memory.go has the
-// whole scheme.
+// A large frame first takes memory step by step, as its bytes arrive. When the budget for such steps is used up, the frame waits for
+// a second budget. From that one it takes the memory for all its remaining bytes, its "remainder", at once. This file has the second
+// budget, and keeps slow clients from occupying it. frame_memory.go has the whole scheme.
 
 // minSpeed is a minimum speed: a number of bytes in a period.
 type minSpeed struct {

@@ -49,8 +49,7 @@ type Route struct {
 
 	Handle Handler
 
-	// newRouteTable sets these. A lane enforces the route's limits of concurrency and memory. Brokers have their
-	// own lane, so that clients cannot hold them up.
+	// newRouteTable sets these.
 	clients, brokers *lane
 	stats            *keyStats // for metrics
 }

@@ -56,7 +56,7 @@ func (x *saslExchange) run(first []byte) (*session, error) {
 			c.frames.release()
 			continue
 		}
-		c.frames.release() // gives back the read buffer that holds the packet
+		c.frames.release()
 		if step.failed != nil {
 			return nil, x.refuse(step)
 		}
@@ -131,6 +131,6 @@ func (x *saslExchange) respond(step authStep) error {
 	} else { // a bare SASL token has no header
 		p.Buf = append(p.Buf, step.token...)
 	}
-	c.single[0] = p // an array of one element, which saves the allocation of a slice
+	c.single[0] = p
 	return c.writeResponses(c.single[:])
 }

@@ -87,7 +87,7 @@ func (a *authenticator) token(token []byte, now time.Time) (challenge []byte, s 
 	if err != nil {
 		return challenge, nil, err
 	}
-	if !done { // the mechanism needs another token
+	if !done {
 		return challenge, nil, nil
 	}
 	s = &session{mechanism: a.mechanism, identity: a.server.Identity()}

@@ -2,17 +2,12 @@ package server
 
 import "time"
 
-// This file writes responses to a connection. Three goroutines do that, but never at the same time:
-//
-//   - The reader, which reads and handles the requests, writes a response itself if no earlier one is queued.
-//   - A queued response may have to wait, for example for replicas. The goroutine that ends this wait calls QueuedResponse.Release.
-//     If no other response is queued, that goroutine writes as much as the socket takes at once (writeNow).
-//   - The flusher, which the queue starts when needed, writes all other queued responses.
+// This file writes responses to a connection. Three goroutines do that (see the package comment), but never at the same time.
 
 // write sends responses in order. While it runs, large responses count against a response budget, which limits the memory of
 // responses that are being sent. An error closes the connection.
 func (c *conn) write(responses []*Response) error {
-	// A "lane" has the limits of one API key, and knows which budget that key uses. The responses of one write have the same key.
+	// The responses of one write have the same key.
 	lane := responses[0].lane
 	usesBudget := lane.beginSending(c, responses) // does not wait
 	if usesBudget {
@@ -23,9 +18,8 @@ func (c *conn) write(responses []*Response) error {
 
 // writeResponses is like write, but leaves the response budget to the caller.
 func (c *conn) writeResponses(responses []*Response) error {
-	// A "backlog" is records that must be read from the disk while producers are active (see backlog.go). A consumer that reads a
-	// backlog must pause before its next request, to leave the disk to the producers. A follower is not paused: producers wait
-	// for it, and it limits its own rate.
+	// A consumer that reads a backlog must pause before its next request, to leave the disk to the producers. A follower is not
+	// paused: producers wait for it, and it limits its own rate.
 	backlogBytes := c.sender.backlogBytes(responses)
 	if backlogBytes > 0 && !c.isFollower {
 		// Begin the pause now, because the reader may read the next request before the flusher has sent the responses.
@@ -35,7 +29,7 @@ func (c *conn) writeResponses(responses []*Response) error {
 		begun := time.Now()
 		defer func() { c.throttledUntil.extend(backlogPause(backlogBytes, time.Since(begun))) }()
 	}
-	c.sender.isBacklog = backlogBytes > 0 // makes the sender read in small pieces, and yield the processor between them
+	c.sender.isBacklog = backlogBytes > 0
 	for _, response := range responses {
 		c.client.CountResponse(response.Size())
 	}

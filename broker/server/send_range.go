@@ -60,9 +60,9 @@ func (s *sender) sendLent(file Lender, position int64, n int) error {
 			return truncated(n, done, err)
 		}
 		if sendErr == nil {
-			sendErr = s.send(spare.b[:copied], false) // the blocking write
+			sendErr = s.send(spare.b[:copied], false)
 		}
-		s.paceTiered(sent + copied) // while producers are active, records from tiered storage are sent with pauses (backlog.go)
+		s.paceTiered(sent + copied)
 		done += sent + copied
 	}
 	return sendErr

@@ -51,7 +51,7 @@ func (s *sender) writeBytes(responses []*Response) error {
 		}
 		return nil
 	}
-	defer s.touch() // marks the connection as active, as send does
+	defer s.touch()
 	vectors := make(net.Buffers, len(responses))
 	for i, response := range responses {
 		vectors[i] = response.Buf[response.sent:]

@@ -33,8 +33,7 @@ type sender struct {
 	err    error   // the error of the last callback
 	more   bool    // further bytes follow at once
 
-	// A backlog is a range of records that must be read from the disk or from tiered storage. While producers are active,
-	// the sender sends it in small pieces, so that it does not slow them down (backlog.go).
+	// While producers are active, the sender sends a backlog in small pieces, so that it does not slow them down (backlog.go).
 	isBacklog bool // the current responses are such a backlog
 	producers *pacing.Producers
 	pacer     pacing.Pacer // paces records from tiered storage
@@ -168,7 +167,7 @@ func (s *sender) sendFile(file *os.File, offset int64, n int) error {
 	}
 	if errors.Is(s.err, errFileEnded) {
 		sent := n - s.left
-		return truncated(n, sent, nil) // the error for a file that became shorter while it was sent
+		return truncated(n, sent, nil)
 	}
 	return s.err
 }

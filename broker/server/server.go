@@ -30,18 +30,18 @@ type Server struct {
 	claims                             loginClaims // the logins that claim to be those of brokers
 	fetchQueues                        fetchQueues // limits how many expensive fetches run at a time
 
-	conns    *connSet     // all open connections
-	overflow overflow     // the connections beyond the limits; see Config.OverflowConnections
-	idle     idleConns    // the idle connections whose reader goroutines have ended, to save their stacks
-	refused  refusedConns // the connections that were refused, and are closed after a pause
+	conns    *connSet
+	overflow overflow  // the connections beyond the limits; see Config.OverflowConnections
+	idle     idleConns // the idle connections whose reader goroutines have ended, to save their stacks
+	refused  refusedConns
 
 	applications *clienttable.Table // the client applications that use this broker, for reports
-	failureLog   *failureLog        // logs the failures of connections, and summarises repeated ones
-	waitLog      loglimit.Limit     // for new connections that wait because of a limit
+	failureLog   *failureLog
+	waitLog      loglimit.Limit // for new connections that wait because of a limit
 
 	lastConnNumber    atomic.Uint64       // see conn.number
 	oversizedRequests sysbudget.Shortages // counts the requests above Config.MaxWorkBytes
-	rates             rates               // for the metrics
+	rates             rates
 
 	mu         sync.Mutex
 	listeners  []*Listener
@@ -106,7 +106,7 @@ func New(cfg Config, routes []Route, listeners []Listener) (*Server, error) {
 	s.clientHandshakes.init(&cfg)
 	s.brokerHandshakes.init(&cfg)
 	s.idle.spawn = s.spawn
-	s.idle.endReadersAbove.Store(manyConns) // with more connections than this, the idle ones give up their readers
+	s.idle.endReadersAbove.Store(manyConns)
 	if !cfg.BrokersOnly {
 		s.Open()
 	}

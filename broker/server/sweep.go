@@ -5,8 +5,8 @@ import (
 )
 
 const (
-	// minFrameRate is the minimum speed of a large frame (a request), in bytes per second, after frameGrace. Slower
-	// frames would keep memory that other requests need.
+	// minFrameRate is the minimum speed of a large frame, in bytes per second, after frameGrace. Slower frames would keep
+	// memory that other requests need.
 	minFrameRate = 16 << 10
 	frameGrace   = 30 * time.Second
 
@@ -26,15 +26,14 @@ func (s *Server) sweep() {
 		s.failureLog.logDueCounts()
 		now := time.Now()
 		s.closeOverdue(now)
-		s.endIdleReaders(now)      // their connections stay open, and get a new goroutine when bytes arrive
-		s.applications.Expire(now) // forgets the applications that have been gone for long
+		s.endIdleReaders(now)
+		s.applications.Expire(now)
 	}
 }
 
 // closeOverdue closes the connections whose clients are silent for too long, or too slow.
 func (s *Server) closeOverdue(now time.Time) {
 	overdue := s.conns.matching(func(c *conn) bool { return c.timeoutAt(now) != notTimedOut })
-	// If memory for records is short, close the connections that do not read theirs.
 	s.clients.fetchResponses.closeAbandoned()
 	s.brokers.fetchResponses.closeAbandoned()
 	for _, c := range overdue {
@@ -61,7 +60,7 @@ const (
 )
 
 func (c *conn) timeoutAt(at time.Time) connTimeout {
-	if c.listener.Internal { // the broker's connections to itself have no time limits
+	if c.listener.Internal {
 		return notTimedOut
 	}
 	now := at.UnixNano()

@@ -14,7 +14,6 @@ import (
 
 // This file tells the operator and the client why a TLS handshake has failed.
 
-// handshakeError is a TLS handshake that has failed.
 type handshakeError struct {
 	reason string
 	silent bool // the client has sent nothing, like the health check of a load balancer

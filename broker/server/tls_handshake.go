@@ -31,11 +31,11 @@ func (s *tlsSocket) handshake() (err error) {
 			err = &panicError{value: p, stack: debug.Stack()}
 		}
 	}()
-	c := s.owner // the server's state of the connection
+	c := s.owner
 	if err := s.readFirstBytes(); err != nil {
 		return &handshakeError{reason: "the client has sent nothing: " + err.Error(), silent: true}
 	}
-	c.touch() // the connection is not idle
+	c.touch()
 	if s.firstBytes[0] != recordTypeHandshake {
 		return &handshakeError{reason: "the client does not use TLS: set its security.protocol to " + c.listener.Protocol}
 	}
@@ -75,16 +75,15 @@ func (s *tlsSocket) routeThroughLayer() {
 	s.receiver.readSocket = nowait.Read
 
 	frames := &s.owner.frames
-	frames.readNow = s.receiver.read     // the function with which it reads a TCP socket
+	frames.readNow = s.receiver.read
 	frames.readAhead = &s.receiver.ahead // a counter of the bytes that have left the socket, but are still inside the layer
 	if !s.isTCP() {                      // any other kind of connection is read through the layer directly
 		frames.conn = s.layer
 	}
 
-	s.owner.sender.tls = s // the sender now encrypts the responses
+	s.owner.sender.tls = s
 }
 
-// isTCP reports whether the network connection is a TCP socket.
 func (s *tlsSocket) isTCP() bool { return s.owner.frames.raw != nil }
 
 // identify sets the connection's principal from the client's certificate. On a SASL listener it does nothing, because the SASL
@@ -110,7 +109,7 @@ func (s *tlsSocket) readFirstBytes() error {
 		return s.keepFirstBytes(func(p []byte) (int, error) { return io.ReadAtLeast(s.Conn, p, 1) })
 	}
 	var err error
-	raw := s.owner.frames.raw // the socket, as a syscall.RawConn
+	raw := s.owner.frames.raw
 	waitErr := raw.Read(func(fd uintptr) bool {
 		err = s.keepFirstBytes(func(p []byte) (int, error) { return nowait.Read(fd, p) })
 		return err != syscall.EAGAIN // false makes raw.Read wait until the socket is readable, and call again
@@ -139,7 +138,7 @@ func (s *tlsSocket) replayFirstBytes(p []byte) int {
 	n := copy(p, s.firstBytes)
 	s.firstBytes = s.firstBytes[n:]
 	if len(s.firstBytes) == 0 {
-		s.firstBytes = nil // frees their memory
+		s.firstBytes = nil
 	}
 	return n
 }

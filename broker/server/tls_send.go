@@ -20,7 +20,7 @@ func (s *sender) flush(wait bool) (all bool, err error) {
 		case s.raw == nil: // not a TCP socket, so only a blocking write is possible
 			_, err = s.conn.Write(s.unsent)
 			s.unsent = nil
-			s.touch() // records that the connection is active
+			s.touch()
 		case wait:
 			const moreFollows = false
 			err = s.sendRaw(s.unsent, moreFollows)

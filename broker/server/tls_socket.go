@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// In this file, a record is a TLS record. maxPlaintext and maxRecord are the sizes of the largest one, before and after encryption.
+	// maxPlaintext and maxRecord are the sizes of the largest TLS record, before and after encryption.
 	maxPlaintext = 16 << 10
 	maxRecord    = maxPlaintext + 2048 + 5 // TLS lets encryption add 2048 bytes, and the header has 5
 	// recordOverhead is the most that encryption adds to a record that the server sends.
@@ -69,7 +69,7 @@ func (s *tlsSocket) read(p []byte) (int, error) {
 	case s.firstBytes != nil:
 		return s.replayFirstBytes(p), nil
 	case !s.handshakeDone.Load():
-		return s.callWithoutSlot(s.Conn.Read, p) // lets another handshake compute during the read
+		return s.callWithoutSlot(s.Conn.Read, p)
 	case !s.isTCP():
 		return s.Conn.Read(p)
 	}
@@ -78,7 +78,7 @@ func (s *tlsSocket) read(p []byte) (int, error) {
 
 func (s *tlsSocket) Write(p []byte) (int, error) {
 	if !s.handshakeDone.Load() {
-		return s.callWithoutSlot(s.Conn.Write, p) // lets another handshake compute during the write
+		return s.callWithoutSlot(s.Conn.Write, p)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -116,7 +116,7 @@ func (s *tlsSocket) encrypt(b []byte) error {
 	s.mu.Lock()
 	s.reserve(len(b) + (len(b)/maxPlaintext+1)*recordOverhead)
 	s.mu.Unlock()
-	start := s.owner.transfer.begin() // measures the time of the encryption
+	start := s.owner.transfer.begin()
 	_, err := s.layer.Write(b)
 	s.owner.transfer.end(start)
 	return err
@@ -158,7 +158,7 @@ func (s *tlsSocket) Close() error {
 	if s.handshakeDone.Load() {
 		_ = s.layer.CloseWrite() // the connection ends in any case
 		if records, length := s.take(); records != nil {
-			if raw := s.owner.frames.raw; raw != nil { // the TCP socket, as a syscall.RawConn
+			if raw := s.owner.frames.raw; raw != nil {
 				const moreFollows = false
 				_ = raw.Control(func(fd uintptr) { _, _ = nowait.Send(fd, records.b[:length], moreFollows) })
 			}

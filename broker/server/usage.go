@@ -96,9 +96,9 @@ func (r *Request) BetweenBrokers() bool {
 	return r.Listener.Internal || r.route.InterBroker || isInterBrokerTxnRequest(&r.Header) || r.IsBrokerProduce() || r.IsBrokerRead()
 }
 
-// IsBrokerProduce reports whether this is a Produce request with which a broker writes records itself, such as dead
-// letters or the copies of a relay topic's records. Any client could use the client id of such requests, so the sender must
-// also have a broker's right ClusterAction.
+// IsBrokerProduce reports whether this is a Produce request with which a broker writes records itself, such as dead letters or
+// the records that a relay forwards. Any client could use the client id of such requests, so the sender must also have a
+// broker's right ClusterAction.
 func (r *Request) IsBrokerProduce() bool {
 	return r.Header.Key == protocol.Produce && r.Header.ClientID == protocol.RelayClientID && r.AllowsCluster(acl.ClusterAction)
 }
@@ -126,7 +126,7 @@ func (c *conn) throttle(u *usage, response *Response) time.Duration {
 	}
 	c.throttledUntil.extend(u.throttleTime)
 	c.client.CountThrottled(u.throttleTime)
-	if response != nil && response.ThrottleAt > 0 { // the position of throttle_time_ms, or 0 if the response has no such field
+	if response != nil && response.ThrottleAt > 0 {
 		binary.BigEndian.PutUint32(response.Buf[response.ThrottleAt:], uint32(throttleMillis(u.throttleTime)))
 	}
 	return u.throttleTime

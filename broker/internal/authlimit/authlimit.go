@@ -43,7 +43,6 @@ type tally struct{ failed, running int }
 // Result is how an attempt ended.
 type Result int
 
-// The results of attempts.
 const (
 	Failed    Result = iota // the user name or the password is wrong
 	Succeeded               // both are right

@@ -1,6 +1,5 @@
-// Package budgets collects the usage of a broker's budgets, for the metrics and for the command gracchus doctor. A budget is
-// a limit on a resource of one part of the broker, such as the memory for requests. Package sizing describes each budget, and
-// derives its limit from the host.
+// Package budgets collects the usage of a broker's budgets, for the metrics and for the command gracchus doctor. Package
+// internal/sys/budget defines the words of budgets. Package sizing describes each budget, and derives its limit from the host.
 package budgets
 
 import (

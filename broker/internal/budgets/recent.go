@@ -10,10 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
-// This file finds the budgets that gracchus doctor reports. A budget limits a resource, such as the memory for requests. A
-// shortage is one occasion on which work has waited, was refused or got less, because a budget was full. Usage.Full counts
-// a budget's shortages since the start, and Usage.Waited adds up the waits. The monitor samples these counters at a
-// fixed interval, and judges their differences.
+// This file finds the budgets that gracchus doctor reports. Usage.Full counts a budget's shortages since the start, and
+// Usage.Waited adds up the waits. The monitor samples these counters at a fixed interval, and judges their differences.
 
 const (
 	// interval is the time between two samples. Each interval is judged by itself, so that quiet times do not hide a bad
@@ -99,7 +97,6 @@ func usageOf(usages []budget.Usage, name string) budget.Usage {
 	return usages[i]
 }
 
-// shortages is a sum of shortages of one budget.
 type shortages struct {
 	count  int64
 	waited time.Duration // the sum of their waits

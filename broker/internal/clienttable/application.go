@@ -8,8 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/clientstatus"
 )
 
-// application is an entry of the Table: all connections with the same identity. When the last one has left, it is "closed", and stays
-// in the table for some time.
+// application is an entry of the Table.
 type application struct {
 	table    *Table
 	identity clientstatus.Identity

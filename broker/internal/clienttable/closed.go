@@ -2,8 +2,7 @@ package clienttable
 
 import "slices"
 
-// The table of clients remembers which applications have used the broker, also after their last connection has closed. This
-// file limits the memory of those closed applications. It groups them by "source": their user and their address.
+// This file limits the memory of the closed applications. It groups them by "source": their user and their address.
 
 const (
 	// maxClosedBytes is the memory of the applications without connections. About 5,000 usual ones fit.

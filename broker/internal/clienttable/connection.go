@@ -7,10 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/clientstatus"
 )
 
-// The Table shows operators who uses this broker. It groups the connections with the same identity (user, address, client id,
-// software and so on) into one application. A connection moves to another application when its identity changes. An application
-// whose last connection has left is "closed", and stays in the table for some time.
-
 // maxChanges is how often a connection may change its identity. Afterwards it stays with its application. Without this limit,
 // a new client id in each request would take the table's lock each time, and push other closed applications out of the table.
 const maxChanges = 8
@@ -25,8 +21,8 @@ type Connection struct {
 	seen               atomic.Int64 // the time of the last request, in Unix seconds
 
 	software, version string
-	settled           bool   // see Settle
-	changes           uint8  // how often the identity has changed; see maxChanges
+	settled           bool // see Settle
+	changes           uint8
 	hasDescribed      bool   // see HasDescribedGroup
 	committedTo       uint32 // see HasCommittedTo
 }
@@ -82,7 +78,6 @@ func (c *Connection) Settled() bool { return c.settled }
 // Identify makes a connection part of the application with this identity. The software in the identity is taken from
 // SetSoftware.
 func (t *Table) Identify(c *Connection, id clientstatus.Identity) {
-	// The client chooses these texts, so Cut limits their length.
 	id.User = clientstatus.Cut(id.User)
 	id.ClientID = clientstatus.Cut(id.ClientID)
 	id.Software = c.software

@@ -6,8 +6,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file records which applications (groups of client connections) use request versions that Kafka 4.0 has removed. The report
-// about clients shows them, so that operators can find outdated libraries.
+// This file records which applications use request versions that Kafka 4.0 has removed. The report about clients shows them, so
+// that operators can find outdated libraries.
 
 // kafka4Baseline has the lowest version of each request that Kafka 4.0 serves, where that is not 0. It is from the
 // message schemas in kafka-clients 4.3.1, which say for each: "removed in Apache Kafka 4.0".
@@ -53,7 +53,7 @@ func (c *Connection) NoteVersion(key protocol.APIKey, version int16) {
 
 func (c *Connection) noteOld(key protocol.APIKey, version int16) {
 	a := c.application.Load()
-	if a == nil { // the connection is not in the table of clients
+	if a == nil {
 		return
 	}
 	bit := oldBit(key, version)

@@ -8,9 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/clientstatus"
 )
 
-// The Table lists the applications that use this broker. An application is all connections with the same identity. It stays
-// in the table for a while after its last connection has closed. Times are seconds since 1970. isRecent reports whether a time
-// is within the period that the table remembers.
+// Times are seconds since 1970.
 
 // Report returns all applications in no order. It names only the topics for which visible is true. No lock is held
 // during the calls of visible.
@@ -19,7 +17,7 @@ func (t *Table) Report(at time.Time, visible func(topic string) bool) clientstat
 	report, entries := t.readCounts(now)
 	for i, a := range entries {
 		shown := &report.Applications[i]
-		shown.OldRequests = oldRequestNames(a.oldRequests.Load()) // the versions that it has used and Kafka 4.0 has removed
+		shown.OldRequests = oldRequestNames(a.oldRequests.Load())
 		shown.MoreTopics = isRecent(a.topicOmittedAt.Load(), now) // the list of topics is incomplete, for lack of room
 		a.reportTopics(shown, now, visible)
 	}

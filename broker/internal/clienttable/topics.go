@@ -2,8 +2,7 @@ package clienttable
 
 import "sync/atomic"
 
-// This file records which topics each application writes and reads. An application is an entry of the Table of clients: it
-// stands for all connections with the same identity.
+// This file records which topics each application writes and reads.
 //
 // Two limits bound the memory. An application has at most maxTopics topics. All applications with open connections together
 // have at most maxOpenTopics, which Table.openTopics counts. A topic beyond a limit is not recorded.
@@ -69,7 +68,6 @@ func (a *application) addTopic(topic string) *topicUse {
 	return use
 }
 
-// eachTopic calls visit for each topic.
 func (a *application) eachTopic(visit func(name string, use *topicUse)) {
 	if a.topicCount.Load() == 0 {
 		return // the first use of a sync.Map allocates, even if it only ranges over an empty one

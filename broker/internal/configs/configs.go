@@ -32,8 +32,7 @@ type Config struct {
 	// Holds reports whether a topic is held: after a restore of the metadata from a backup, retention and compaction must leave
 	// such a topic alone.
 	Holds func(topic string) bool
-	// LostRelay reports whether a held topic was a relay topic, and has lost its relay settings in the restore. (The broker
-	// passes the records of a relay topic on to other topics.)
+	// LostRelay reports whether a held topic was a relay topic, and has lost its relay settings in the restore.
 	LostRelay     func(topic string) bool
 	Logger        *slog.Logger
 	WatcherLogger *slog.Logger
@@ -118,7 +117,7 @@ func (a *Applier) OnTopicChange(f func(topic string)) { a.topicApplied.Add(f) }
 
 // topicChanged applies the configuration of a topic to its logs. own has the settings that the topic overrides.
 func (a *Applier) topicChanged(topic string, own map[string]string) {
-	settings := a.effective(topic, own) // adds the broker's defaults; for a held topic, it also turns off retention and compaction
+	settings := a.effective(topic, own)
 	a.cfg.Store.SetTopicConfig(topic, settings)
 	a.topicApplied.Publish(topic)
 	if settings.UncleanLeaderElection {
@@ -144,7 +143,7 @@ func (a *Applier) brokerConfigChanged(ctx context.Context) error {
 	if a.cfg.Settings.Broker().Log.UncleanLeaderElection {
 		a.uncleanEnabled.Publish(struct{}{})
 	}
-	here := map[string]bool{} // the topics with a log on this broker
+	here := map[string]bool{}
 	for tp := range a.cfg.Store.Logs() {
 		here[tp.Topic] = true
 	}
@@ -175,7 +174,7 @@ func (a *Applier) brokerConfigChanged(ctx context.Context) error {
 func (a *Applier) retryUntilValid(ctx context.Context, step func(context.Context) error) error {
 	const pause = time.Second
 	zooKeeper := a.cfg.Settings.Broker().ZooKeeper
-	logged := "" // the last error in the log
+	logged := ""
 	for {
 		err := step(ctx)
 		switch {

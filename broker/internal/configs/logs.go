@@ -44,10 +44,10 @@ func (a *Applier) effective(topic string, overrides map[string]string) *config.T
 	suspendRetention(&protected)
 	suspendCompaction(&protected)
 	protected.UncleanLeaderElection = false
-	// A relay topic loses records in one more way: the broker passes them on to other topics, and then deletes them.
+	// A relay topic loses records in one more way: the relay forwards them, and then deletes them.
 	switch {
 	case refused || missingInZooKeeper:
-		protected.Relay = nil // without relay settings, nothing is passed on
+		protected.Relay = nil
 	case protected.Relay != nil || a.cfg.LostRelay(topic): // it is a relay topic, or was one before the restore
 		pauseRelay(&protected)
 	}
@@ -72,5 +72,5 @@ func suspendCompaction(cfg *config.Topic) {
 // a restore has lost the relay settings: clients may not delete records, and each new record gets the time of its append.
 func pauseRelay(cfg *config.Topic) {
 	cfg.Relay = relayconfig.Hold(cfg.Relay)
-	cfg.MessageTimestampType = config.LogAppendTime // the delay until a record is passed on must count from its append
+	cfg.MessageTimestampType = config.LogAppendTime // the delay until a record is forwarded must count from its append
 }

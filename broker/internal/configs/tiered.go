@@ -17,20 +17,16 @@ import (
 // The older records of a tiered topic are in remote storage, which a broker without tiered storage cannot read.
 // Serving such a topic would hide them, so that broker refuses it. It does not start if such a topic exists (refuseTiered). If a
 // topic becomes tiered while the broker runs, the broker leaves that topic's partitions alone (updateRefusal).
-//
-// In this file, own has the settings that a topic has of its own. Broker().Remote is nil if this broker has tiered storage off.
 
-// addRemoteStore is the advice that ends the messages about refused topics.
 const addRemoteStore = "set gracchus.remote.url, or remote.log.storage.system.enable=true and rsm.config.*, " +
 	"for the store that has the remote segments"
 
 // tieredTopics are the tiered topics that this broker refuses, according to the configurations that it has read last.
 type tieredTopics struct {
-	names   sync.Map                   // a set of topics
+	names   sync.Map
 	changed fanout.Subscribers[string] // called with a topic that was added to names or removed from it
 }
 
-// set adds a topic to the set or removes it, and reports whether that has changed the set.
 func (t *tieredTopics) set(topic string, tiered bool) (changed bool) {
 	if !tiered {
 		_, was := t.names.LoadAndDelete(topic)
@@ -82,9 +78,9 @@ func (a *Applier) withTieringRules(topic string, own map[string]string) *config.
 	return cfg
 }
 
-// metadataOverrides returns the settings of __remote_log_metadata, which has the list of remote segments. The topic
-// inherits no retention from the broker. Its records are synced before they are acknowledged: once a record says that
-// a segment is in remote storage, the local copy of that segment may be deleted.
+// metadataOverrides returns the settings of __remote_log_metadata, which has the list of remote segments. The topic inherits no
+// retention from the broker. Its records are synced before they are acknowledged: once a record says that a segment is in
+// remote storage, the local segment may be deleted.
 func metadataOverrides(own map[string]string) map[string]string {
 	all := KeepEverything()
 	maps.Copy(all, own)
@@ -102,7 +98,7 @@ func (a *Applier) refuseTiered(ctx context.Context, topics []string, own map[str
 	const maxNamed = 10 // the most topics that the error names
 	tiered := slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return !own[topic].Tiered })
 	if len(tiered) > 0 && a.cfg.Settings.Broker().Topics.DeleteEnable { // without delete.topic.enable, no deletion is carried out
-		deleting, err := a.zk.Topics.DeletionRequests(ctx, nil) // nil sets no watch
+		deleting, err := a.zk.Topics.DeletionRequests(ctx, nil)
 		if err != nil {
 			return err
 		}

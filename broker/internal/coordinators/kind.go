@@ -11,8 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// Kind describes one of the broker's coordinators, such as that of groups or of transactions. The variable kinds lists them all.
-// A "key" is what a coordinator is found by, such as a group id.
+// Kind describes one of the broker's coordinators. The variable kinds lists them all. A "key" is what a coordinator is found by,
+// such as a group id.
 type Kind struct {
 	Topic   string // the internal topic that has its state
 	KeyType int8   // in FindCoordinator

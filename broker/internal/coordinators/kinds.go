@@ -32,12 +32,7 @@ type Set struct {
 	all     []Coordinator // in the order of kinds
 }
 
-// kinds lists the coordinators in the order of their start: for groups, for transactions, and for the state of share groups.
-//
-//   - Topic names the internal topic with a coordinator's state. The function topic returns the settings to create it with.
-//   - KeyType and KeyResource are the type of the coordinator's keys in FindCoordinator and in ACLs.
-//   - budget names its memory budget in the metrics.
-//   - The function build creates the coordinator, and stores it in the Set. Config.Loads is how many partitions are loaded at a time.
+// kinds lists the coordinators in the order of their start. Config.Loads is how many partitions are loaded at a time.
 var kinds = []Kind{{
 	Topic: protocol.ConsumerOffsetsTopic, KeyType: 0, KeyResource: acl.Group,
 	budget: "groups", logger: "kafka.coordinator.group.GroupCoordinator",
@@ -59,7 +54,7 @@ var kinds = []Kind{{
 			Features:  d.Features,
 			Broker:    d.GroupLimits,
 			Group:     d.GroupSettings,
-			MayReturn: d.MayReturn, // whether a restore from a backup may still bring back a missing topic
+			MayReturn: d.MayReturn,
 		}
 		s.Groups, err = group.New(group.Config{
 			Settings:   settings,

@@ -20,9 +20,6 @@ import (
 	"github.com/gracchus-mq/gracchus/txn"
 )
 
-// A Set has all coordinators of a broker: those of groups, of transactions and of share groups. Each keeps its state in an internal
-// topic, and serves the partitions of it that this broker leads. The variable kinds lists the coordinators, and how to build each.
-
 // Deps are what the coordinators are built from. A field is required unless its comment says what nil means.
 type Deps struct {
 	BrokerID int32
@@ -55,12 +52,12 @@ type Deps struct {
 
 // Coordinator is one coordinator of a Set.
 type Coordinator struct {
-	*Kind // its entry in kinds, with its topic and its key type
+	*Kind
 	coordinator.Service
 }
 
-// New builds the coordinators and subscribes them to the changes of this broker's roles, that is, of which partitions it leads or
-// follows. It must be called before the broker gets its first role.
+// New builds the coordinators and subscribes them to the changes of this broker's roles. It must be called before the broker gets
+// its first role.
 func New(d Deps) (*Set, error) {
 	if d.GroupLimits == nil {
 		d.GroupLimits = groupconfig.NewBroker(d.Config.GroupProperties)
@@ -77,7 +74,7 @@ func New(d Deps) (*Set, error) {
 		log := d.Replicas.TopicLog(k.Topic)
 		// A batch that ends a transaction is written even if the disk is full. endsTransaction recognizes such batches.
 		log.EndsTransaction = k.endsTransaction
-		service, err := k.build(s, d, log, d.Logger(k.logger)) // also stores the coordinator in its own field of s
+		service, err := k.build(s, d, log, d.Logger(k.logger))
 		if err != nil {
 			return nil, err
 		}
@@ -118,7 +115,7 @@ func stop(started []Coordinator) {
 // Budgets returns how much of its limits, such as that of memory, each coordinator uses.
 func (s *Set) Budgets() (usages []budget.Usage) {
 	for _, c := range s.all {
-		usages = append(usages, c.Budgets(c.budget)...) // c.budget is the name in the metrics
+		usages = append(usages, c.Budgets(c.budget)...)
 	}
 	return usages
 }

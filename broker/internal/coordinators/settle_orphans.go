@@ -16,7 +16,6 @@ import (
 // at the time. So a leader asks about each transaction that stays open for settleInterval. It asks again only if a partition of the
 // transaction log has got a new leader epoch, because each gap begins one.
 
-// openKey identifies an open transaction.
 type openKey struct {
 	tp                      protocol.TopicPartition
 	producerID, firstOffset int64
@@ -29,7 +28,6 @@ type watch struct {
 	checkedIn int64
 }
 
-// candidate is an open transaction to ask about.
 type candidate struct {
 	in       *replica.Transactions
 	producer producerstate.Producer

@@ -1,7 +1,7 @@
 // Package faults decides which requests of clients meet the faults that tests have ordered. Package protocol/fault defines the words.
 //
 // The faults and their hits are in ZooKeeper. A count therefore holds for the whole cluster, and a fault outlasts the crash of a
-// broker. Each broker keeps a copy. A request that no fault of the copy selects goes on at once. Any other request first counts
+// broker. Each broker caches them. A request that no cached fault selects goes on at once. Any other request first counts
 // its hit in ZooKeeper, and goes on unharmed if another one has taken the last hit.
 //
 // A test waits for the hits, so a hit must never be counted too early. A lost or delayed response counts only when the broker has

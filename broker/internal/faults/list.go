@@ -22,25 +22,25 @@ const (
 	retryPause       = 100 * time.Millisecond
 )
 
-// List is the cluster's list of faults, with this broker's copy. It is safe for concurrent use.
+// List is the cluster's list of faults, with this broker's cache of it. It is safe for concurrent use.
 type List struct {
 	zk            *zkmeta.Faults
 	zooKeeperLost func() bool
 	log           *slog.Logger
 
-	// turn is a lock around each use of ZooKeeper. With it, an older list cannot replace a newer copy.
+	// turn is a lock around each use of ZooKeeper. With it, an older list cannot replace a newer one.
 	turn chan struct{}
 	copy atomic.Pointer[snapshot]
 
 	watch    *session.Watch
-	outdated chan struct{} // signals that the copy must be read again
+	outdated chan struct{} // signals that the list must be read again
 	running  async.Group
 }
 
 // snapshot is an immutable copy of the list.
 type snapshot struct {
 	faults   []fault.Fault
-	replaced chan struct{} // closed when there is a newer copy
+	replaced chan struct{} // closed when there is a newer snapshot
 }
 
 // NewList returns a List that must get the events of the session (OnSession).
@@ -132,7 +132,7 @@ func (l *List) Clear(ctx context.Context, id, user string) error {
 	return err
 }
 
-// edit updates the list in ZooKeeper, and then this broker's copy.
+// edit updates the list in ZooKeeper, and then this broker's cache.
 func (l *List) edit(ctx context.Context, change func(*zkmeta.FaultList) (changed bool)) error {
 	ctx, cancel := context.WithTimeout(ctx, zooKeeperTimeout)
 	defer cancel()

@@ -1,5 +1,8 @@
-// Package health tracks the state of a broker, and serves the health checks: whether it works, whether it
-// is ready, and whether it is safe to stop.
+// Package health tracks the state of a broker, and serves the health checks: whether it works, whether it is ready, and whether
+// it is safe to stop.
+//
+// A partition "waits" if its new leader may have lost records, for example in a power failure, or after a restore from a
+// backup. It then serves nobody until the logs of its replicas have been compared.
 package health
 
 import (
@@ -17,7 +20,6 @@ import (
 // State is the state of a broker, with the number that Kafka's metric BrokerState has for it.
 type State int32
 
-// The states of a broker.
 const (
 	NotRunning  State = 0
 	Starting    State = 1
@@ -48,7 +50,7 @@ type Monitor struct {
 	safetyChecks singleflight.Group // lets concurrent calls of SafeToStop share one check
 
 	// The broker sets the following fields before it calls Started.
-	Safety  *Safety                   // finds out whether the cluster can do without this broker, for SafeToStop
+	Safety  *Safety
 	Restore func() []diagnose.Problem // returns what the operator must decide after restoring a backup; may be nil
 	Checks  []func() error            // an error makes a running broker not ready
 }
@@ -56,7 +58,6 @@ type Monitor struct {
 // New returns the monitor of a broker that does not run.
 func New() *Monitor { return &Monitor{failed: make(chan error, 1)} }
 
-// State returns the current state.
 func (m *Monitor) State() State { return State(m.state.Load()) }
 
 // Enter records the state of the broker. phase names the part of the broker that is starting or stopping now.

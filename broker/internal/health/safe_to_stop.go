@@ -32,8 +32,7 @@ const (
 
 // Safety checks whether this broker can stop without harm. Three things must be true:
 //   - All partitions keep their minimum of in-sync replicas without this broker.
-//   - No partition "waits" for this broker. If a partition's new leader may have lost records, the partition waits: it serves nobody
-//     until the leader has compared its log with those of the other replicas. See waiting.go.
+//   - No partition waits for this broker (waiting.go).
 //   - No other broker depends on a ZooKeeper that this broker runs.
 type Safety struct {
 	BrokerID int32
@@ -47,7 +46,7 @@ type Safety struct {
 
 // SafeToStop implements [web.Health]. Concurrent callers share one check.
 func (m *Monitor) SafeToStop(ctx context.Context) web.Response {
-	shared := m.safetyChecks.DoChan("", func() (any, error) { // a singleflight.Group with only one key
+	shared := m.safetyChecks.DoChan("", func() (any, error) {
 		if state := m.State(); state != Running {
 			return web.SafetyReport{Reason: "the broker is " + stateNames[state]}, nil
 		}

@@ -20,9 +20,8 @@ import (
 
 // This file is a part of the check whether this broker can safely stop (Safety). It finds the broker's waiting partitions.
 //
-// A partition "waits" if its new leader may have lost records, for example in a power failure, or after a restore from a backup.
-// It then serves nobody until the logs of its replicas have been compared. This broker must keep running for such a partition
-// even if it is not in the ISR, because the comparison needs all logs at the same time.
+// This broker must keep running for a waiting partition even if it is not in the ISR, because the comparison needs all logs at
+// the same time.
 
 func partitionOf(w web.Waiting) protocol.TopicPartition {
 	return protocol.TopicPartition{Topic: w.Topic, Partition: w.Partition}
@@ -90,7 +89,7 @@ func (s *Safety) awaitsComparison(e zkmeta.PartitionEntry, inSync map[int32]loge
 	}
 	// The leader has given no answer, so judge by the other members of the ISR.
 	for _, other := range inSync {
-		if other.Err == nil && other.Doubt == replicastatus.NoDoubt { // NoDoubt: its log cannot have lost records
+		if other.Err == nil && other.Doubt == replicastatus.NoDoubt {
 			return false, true // one member of the ISR with an intact log is enough to end a wait
 		}
 	}

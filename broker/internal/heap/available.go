@@ -79,7 +79,6 @@ func cgroupDirs(cgroup string, table mounts.Table) (dirs []string) {
 	return dirs
 }
 
-// readLimit reads a file such as memory.high.
 func readLimit(file string) (uint64, error) {
 	content, err := os.ReadFile(file)
 	if err != nil {

@@ -14,7 +14,6 @@ import (
 // broker that allocates slowly does not use the additional room.
 const burstTime = 2 * time.Second
 
-// settings are the values of GOGC and of the memory limit.
 type settings struct {
 	percent int
 	limit   int64
@@ -25,7 +24,6 @@ func applyToRuntime(s settings) {
 	debug.SetMemoryLimit(s.limit)
 }
 
-// tuner applies the settings that its sizer computes.
 type tuner struct {
 	apply func(settings) // applyToRuntime, except in tests
 

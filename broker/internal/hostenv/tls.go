@@ -12,7 +12,6 @@ import (
 
 // Handshake runs the client's side of a TLS handshake on conn.
 func Handshake(ctx context.Context, conn net.Conn, settings *tls.Config) (net.Conn, error) {
-	// nowait.Wrap makes reads and writes cheaper: it bypasses the Go scheduler for system calls that cannot block.
 	encrypted := tls.Client(nowait.Wrap(conn), settings)
 	if err := encrypted.HandshakeContext(ctx); err != nil {
 		return nil, fmt.Errorf("TLS handshake with %s: %w", conn.RemoteAddr(), tlsconf.Explain(err))

@@ -67,7 +67,6 @@ type Parts struct {
 	Topics       *topics.Manager
 	Mirrors      *mirror.Manager
 
-	// These functions combine several components.
 	ConsoleConfig  func() console.Config
 	Diagnosis      func() diagnose.Local
 	YieldsElection func() string

@@ -141,7 +141,6 @@ func within(ctx context.Context, f func(context.Context) error) error {
 	}
 }
 
-// stopLimit returns the time limit for the stop of a phase.
 func (r *Runner) stopLimit(p Phase) time.Duration {
 	if !p.ClosesDisks && r.Hangs != nil && r.Hangs() {
 		return hangTimeout

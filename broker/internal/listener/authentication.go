@@ -26,7 +26,6 @@ type Authentication struct {
 	stored   Credentials           // set by begin
 	hasBegun atomic.Bool
 
-	// A byListener is a map whose keys are the names of listeners. It is safe for concurrent use.
 	mechanisms byListener[*authn.Listener]
 	accounts   byListener[*kerberos.Account]
 	validators byListener[*validator]   // check the tokens of clients that use OAUTHBEARER
@@ -39,7 +38,6 @@ type Credentials struct {
 	Token func(m scram.Mechanism, id string) (scram.Token, bool) // finds a delegation token
 }
 
-// NewAuthentication returns an Authentication that knows no listener yet.
 func NewAuthentication(env hostenv.Env) *Authentication {
 	return &Authentication{env: env, replays: kerberos.NewReplayCache(), ownTokens: map[string]*oauth.Source{}}
 }
@@ -69,7 +67,7 @@ func (a *Authentication) begin(stored Credentials) {
 func (a *Authentication) remove(ctx context.Context, listener string) {
 	a.mechanisms.remove(listener)
 	a.accounts.remove(listener)
-	a.useValidator(ctx, listener, nil) // stops and removes its validator
+	a.useValidator(ctx, listener, nil)
 }
 
 // Mechanisms returns the SASL mechanisms of a listener, or nil if it has none.

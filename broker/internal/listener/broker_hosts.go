@@ -46,7 +46,7 @@ const (
 // FromBroker returns a function that reports whether a broker other than self runs at an address.
 func FromBroker(self int32, zk *zkmeta.Brokers, logger *slog.Logger) func(ctx context.Context, host string) bool {
 	registered := func(ctx context.Context) ([]zkmeta.LiveBroker, error) {
-		live, _, err := zk.List(ctx, nil) // without a watch; registrations that cannot be read are reported elsewhere
+		live, _, err := zk.List(ctx, nil)
 		return live, err
 	}
 	hosts := &brokerHosts{self: self, find: net.DefaultResolver.LookupNetIP, registered: registered}

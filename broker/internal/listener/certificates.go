@@ -62,7 +62,6 @@ func (c *Certificates) Load(subscribe func(func())) error {
 	return nil
 }
 
-// logWarnings logs what is wrong with the certificates of a listener.
 func (c *Certificates) logWarnings(listener string) {
 	for _, warning := range c.endpoints.get(listener).Warnings() {
 		c.logger.Warn(warning, "listener", listener)

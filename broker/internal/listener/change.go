@@ -17,9 +17,8 @@ import (
 func (s *Set) Follow(srv *server.Server, registration *zookeeper.Registration) {
 	s.server = srv
 	s.registration = registration
-	s.deps.Settings.AddCheck(s.check) // tries out new listeners before their settings are written to ZooKeeper
+	s.deps.Settings.AddCheck(s.check)
 
-	// Change runs only while it holds the channel's one token.
 	s.changeToken <- struct{}{}
 }
 

@@ -35,7 +35,7 @@ func (s *Set) check(_, next *config.Broker) error {
 	if slices.Equal(endpoints, advertised) {
 		return nil
 	}
-	zkEndpoints := Registered(endpoints) // converts them to the form in ZooKeeper
+	zkEndpoints := Registered(endpoints)
 	taken, by, err := s.registration.Taken(ctx, zkEndpoints)
 	if err != nil {
 		return err

@@ -53,8 +53,7 @@ func (i *Identity) Logins(ctx context.Context) (logins []accessstatus.Login) {
 	return logins
 }
 
-// ask logs in at a listener of another broker, and asks who the client of this connection is. A Gracchus broker tells that in
-// a "report": a special entry in its response to DescribeConfigs.
+// ask logs in at a listener of another broker, and asks who the client of this connection is.
 func (i *Identity) ask(ctx context.Context, other cluster.Broker, listener string) (accessstatus.Client, error) {
 	endpoint, found := other.Endpoint(listener)
 	if !found {

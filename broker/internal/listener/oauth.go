@@ -26,7 +26,7 @@ func (a *Authentication) OpenOAuth(ctx context.Context, cfg *config.Broker) (err
 		if err != nil {
 			return err
 		}
-		if v == nil { // the listener does not use OAUTHBEARER
+		if v == nil {
 			continue
 		}
 		a.useValidator(ctx, name, v)

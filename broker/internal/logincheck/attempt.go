@@ -24,13 +24,13 @@ import (
 // attempt logs in at another broker's listener, and checks whether this broker is accepted as a broker there. It changes
 // nothing, and returns nil if it finds no fault.
 //
-// After the login it sends a "probe", a special ApiVersions request with which Gracchus brokers check each other. If the receiver
-// takes the sender for a broker, it gives a special response. Otherwise it answers as to an ordinary ApiVersions request. In that
-// case a second request finds out whether the sender lacks the right ClusterAction.
+// After the login it sends a probe, which is a special ApiVersions request. If the receiver takes the sender for a broker, it
+// gives a special response. Otherwise it answers as to an ordinary ApiVersions request. In that case a second request finds out
+// whether the sender lacks the right ClusterAction.
 func (c *Checker) attempt(ctx context.Context, t target) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptLimit)
 	defer cancel()
-	conn, err := c.cfg.Dial(ctx, t.endpoint) // includes the TLS handshake and the SASL login
+	conn, err := c.cfg.Dial(ctx, t.endpoint)
 	if err != nil {
 		return err
 	}

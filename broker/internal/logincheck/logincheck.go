@@ -33,7 +33,6 @@ const (
 	maxAttempts  = 8               // how many attempts run at a time
 )
 
-// Config has what a Checker needs.
 type Config struct {
 	BrokerID   int32
 	Settings   *config.Broker
@@ -58,7 +57,7 @@ type target struct {
 	key
 	epoch       int64
 	endpoint    cluster.Endpoint
-	knowsProbes bool // the broker understands the probes with which Gracchus brokers check each other
+	knowsProbes bool
 }
 
 // New returns a checker that has not started.
@@ -110,7 +109,6 @@ func (c *Checker) Dial(ctx context.Context, e cluster.Endpoint) (net.Conn, error
 // Failures returns the logins that fail, by broker and listener.
 func (c *Checker) Failures() diagnose.FailedLogins { return c.logins.failures() }
 
-// round makes the attempts that are due.
 func (c *Checker) round(ctx context.Context, m *zkmeta.Membership) {
 	c.forgetStopped(m)
 	// The pause grows with the cluster, so that on average only one broker is rechecked in each retryTime.

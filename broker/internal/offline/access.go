@@ -1,6 +1,12 @@
-// Package offline implements the commands that work on ZooKeeper and the log directories instead of
-// sending requests to a broker: backup, restore, changes of users, and reading znodes. They work while the
-// broker is stopped. Package broker exports them.
+// Package offline implements the commands that work on ZooKeeper and the log directories instead of sending requests to a
+// broker: backup, restore, changes of users, and reading znodes. They work while the broker is stopped. Package broker exports
+// them.
+//
+// A broker either uses an external ZooKeeper, or runs an "embedded" one in its own process. The embedded one keeps its data in
+// a file in a log directory, its "store". A command thus has three ways to ZooKeeper: the external servers, the embedded one of
+// a running broker, or an embedded one that the command starts on the store of a stopped broker.
+//
+// An access is a command's connection to ZooKeeper. It must be closed even if opening it has failed.
 package offline
 
 import (
@@ -20,10 +26,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
 )
-
-// A broker either uses an external ZooKeeper, or runs an "embedded" one in its own process. The embedded one keeps its data in a
-// file in a log directory, its "store". A command thus has three ways to ZooKeeper: the external servers, the embedded one of a
-// running broker, or an embedded one that the command starts on the store of a stopped broker.
 
 // access is a command's connection to the ZooKeeper of a cluster. If this is the embedded ZooKeeper of a
 // stopped broker, the command itself runs it until close.
@@ -92,7 +94,7 @@ func startSession(ctx context.Context, zk session.Config) (*session.Client, erro
 
 // findOrStartZooKeeper returns how to connect to ZooKeeper. It starts the embedded one if no broker runs it.
 func (a *access) findOrStartZooKeeper(ctx context.Context, cfg *config.Broker, env hostenv.Env, mode accessMode) (session.Config, error) {
-	zk, err := zookeeper.SessionConfig(env, cfg.ZooKeeper, nil) // nil, because this process runs no embedded ZooKeeper yet
+	zk, err := zookeeper.SessionConfig(env, cfg.ZooKeeper, nil)
 	if err != nil {
 		return zk, err
 	}

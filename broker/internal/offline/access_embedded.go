@@ -23,8 +23,7 @@ import (
 // errNoStore means that no log directory has the data of an embedded ZooKeeper.
 var errNoStore = errors.New("there is no data of an embedded ZooKeeper")
 
-// startEmbedded runs the embedded ZooKeeper of a stopped broker inside the command's process. That ZooKeeper keeps its data in a file
-// in a log directory, its "store".
+// startEmbedded runs the embedded ZooKeeper of a stopped broker inside the command's process.
 func (a *access) startEmbedded(ctx context.Context, cfg *config.Broker, env hostenv.Env, mode accessMode) (*zookeeper.Embedded, error) {
 	if mode == storeRequired && !slices.ContainsFunc(cfg.Storage.Dirs, mayHaveStore) {
 		return nil, fmt.Errorf("%w in %s", errNoStore, strings.Join(cfg.Storage.Dirs, ", "))

@@ -15,14 +15,11 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// This file has the commands that back up and restore a cluster's state in ZooKeeper. Each opens an access (the
-// variable a): a connection to ZooKeeper. An access must be closed even if opening it has failed, so its close is deferred
-// before the error is checked.
+// This file has the commands that back up and restore a cluster's state in ZooKeeper.
 
 // commandsInFlight is how many requests of a command may wait for ZooKeeper.
 const commandsInFlight = 200
 
-// raiseInFlight lets a session have at least commandsInFlight requests outstanding.
 func raiseInFlight(c *session.Config) { c.MaxInFlight = max(c.MaxInFlight, commandsInFlight) }
 
 // BackupInfo describes a backup.
@@ -71,7 +68,7 @@ func Restore(
 	info = BackupInfo{Cluster: s.Cluster, Created: s.Created, Topics: s.Topics}
 	z := settings.Broker().ZooKeeper
 	othersCanConnect := !z.Embedded || z.EmbeddedListen != ""
-	wasProtected := s.Owner != "" // ZooKeeper's ACLs gave the saved znodes to one user
+	wasProtected := s.Owner != ""
 	if wasProtected && !z.SetACL && othersCanConnect {
 		return info, fmt.Errorf("in the backup only %s may change the znodes, "+
 			"and with zookeeper.set.acl=false everybody could read passwords and change ACLs: set zookeeper.set.acl=true", s.Owner)
@@ -102,7 +99,7 @@ type inspector func(context.Context, *session.Client) (*backup.Existing, error)
 func openForRestore(
 	ctx context.Context, settings *config.Settings, logger *slog.Logger, inspect inspector,
 ) (a *access, existing *backup.Existing, err error) {
-	a, err = openAccess(ctx, settings, storeMayBeLost, logger, raiseInFlight) // storeMayBeLost accepts that ZooKeeper has lost its data
+	a, err = openAccess(ctx, settings, storeMayBeLost, logger, raiseInFlight)
 	if err != nil {
 		return a, nil, err
 	}

@@ -16,7 +16,6 @@ import (
 // WithCluster connects to the ZooKeeper that a broker's settings name, and calls use. The broker may be running, be stopped, or never
 // have run. Like the broker at its start, WithCluster refuses a ZooKeeper whose cluster id differs from that in the log directories.
 func WithCluster(ctx context.Context, settings *config.Settings, logger *slog.Logger, use func(*zkmeta.Client) error) (err error) {
-	// storeMayBeNew also accepts an embedded ZooKeeper that no broker has used yet. a must be closed even after an error.
 	a, err := openAccess(ctx, settings, storeMayBeNew, logger, nil)
 	defer func() { err = errors.Join(err, a.close(context.WithoutCancel(ctx))) }()
 	if err != nil {

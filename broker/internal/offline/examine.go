@@ -34,7 +34,7 @@ var ErrNotRunning = errors.New("the broker does not run, and neither does its em
 // ExamineZooKeeper connects to ZooKeeper like a broker with these settings. It only reads.
 func ExamineZooKeeper(ctx context.Context, settings *config.Settings, logger *slog.Logger) (s ZooKeeperState, err error) {
 	cfg := settings.Broker()
-	sessionConfig, err := zookeeper.SessionConfig(hostenv.New(logger), cfg.ZooKeeper, nil) // nil: this process runs no ZooKeeper itself
+	sessionConfig, err := zookeeper.SessionConfig(hostenv.New(logger), cfg.ZooKeeper, nil)
 	if err != nil {
 		return s, err
 	}
@@ -59,7 +59,7 @@ func ExamineZooKeeper(ctx context.Context, settings *config.Settings, logger *sl
 	}
 	defer func() { err = errors.Join(err, client.Stop(context.WithoutCancel(ctx))) }()
 	began := time.Now()
-	const currentSession = 0 // in place of a session id: the requests run in whichever session the client has
+	const currentSession = 0
 	ids, err := client.Do1(ctx, currentSession, session.Children(root+zkmeta.BrokerIDsPath, nil))
 	s.Latency = time.Since(began)
 	if errors.Is(err, session.ErrNoNode) {

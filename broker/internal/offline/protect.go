@@ -28,7 +28,7 @@ func ProtectZnodes(ctx context.Context, settings *config.Settings, logger *slog.
 		return "", 0, errors.New("the settings need zookeeper.set.acl=true, and a ZooKeeper that others can reach; " +
 			"restart all brokers with that first")
 	}
-	// conn must be closed even after an error. root is the cluster's chroot, or "". Each request puts it before its path.
+	// root is the cluster's chroot, or "". Each request puts it before its path.
 	conn, root, err := openWithoutChroot(ctx, settings, logger)
 	defer func() { err = errors.Join(err, conn.close(context.WithoutCancel(ctx))) }()
 	if err != nil {

@@ -27,7 +27,7 @@ func RebuildFromLogs(
 		return err
 	}
 	a, existing, err := openForRestore(ctx, settings, logger, backup.Inspect)
-	defer func() { err = errors.Join(err, a.close(context.WithoutCancel(ctx))) }() // also needed if the opening has failed
+	defer func() { err = errors.Join(err, a.close(context.WithoutCancel(ctx))) }()
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,6 @@ func inspectDir(dir string, assumedBroker int32) (storage.InspectedDir, error) {
 	return found, err
 }
 
-// tieredTopics returns the topics whose logs have records in remote storage.
 func tieredTopics(dirs []storage.InspectedDir) map[string]bool {
 	tiered := map[string]bool{}
 	for _, d := range dirs {

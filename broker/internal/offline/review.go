@@ -17,14 +17,11 @@ import (
 // still wait for a decision. confirm has the topics whose restored settings the operator accepts. ReviewRestore works
 // whether or not the brokers are running.
 //
-// discard has the topics whose stray logs the operator gives up. A stray log is a partition's log on a broker's disk that the
-// restored metadata does not account for. Each broker deletes the stray logs that it has reported for these topics, at once or at
-// its next start. The topics and their other logs stay.
+// discard has the topics whose stray logs (see package review) the operator gives up. Each broker deletes the stray logs that it
+// has reported for these topics, at once or at its next start. The topics and their other logs stay.
 func ReviewRestore(
 	ctx context.Context, settings *config.Settings, confirm, discard []string, logger *slog.Logger,
 ) (pending []diagnose.PendingTopic, err error) {
-	// Connect to ZooKeeper as the broker would. storeRequired demands that an embedded ZooKeeper has run before, and raiseInFlight
-	// allows more requests at a time. The access must be closed even after an error.
 	a, err := openAccess(ctx, settings, storeRequired, logger, raiseInFlight)
 	defer func() { err = errors.Join(err, a.close(context.WithoutCancel(ctx))) }()
 	if err != nil {

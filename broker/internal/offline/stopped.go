@@ -35,7 +35,7 @@ func WithStopped(ctx context.Context, settings *config.Settings, logger *slog.Lo
 	if err != nil {
 		return err
 	}
-	// openForRestore fails if a broker runs. opened must be closed even after an error.
+	// openForRestore fails if a broker runs.
 	opened, existing, err := openForRestore(ctx, settings, logger, backup.Inspect)
 	defer func() { err = errors.Join(err, opened.close(context.WithoutCancel(ctx)), owners.giveAllFiles()) }()
 	if err == nil && opened.logDirs == nil { // for an embedded ZooKeeper, openForRestore has already locked the log directories

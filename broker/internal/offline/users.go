@@ -19,7 +19,7 @@ import (
 // whose brokers authenticate with each other can get its first user.
 type Users struct {
 	manager *users.Manager
-	access  *access // the connection to ZooKeeper
+	access  *access
 }
 
 // User is a user that authenticates with SCRAM.
@@ -34,17 +34,17 @@ type User struct {
 // that broker and the broker is stopped, OpenUsers runs ZooKeeper itself. If the broker has never run, its embedded ZooKeeper has
 // no data yet, which is an error unless create is true. Close must be called afterwards.
 func OpenUsers(ctx context.Context, settings *config.Settings, create bool, logger *slog.Logger) (u *Users, err error) {
-	mode := storeRequired // an embedded ZooKeeper must have data
+	mode := storeRequired
 	if create {
-		mode = storeMayBeNew // its data may be missing
+		mode = storeMayBeNew
 	}
 	u = &Users{}
-	u.access, err = openAccess(ctx, settings, mode, logger, nil) // nil keeps the usual settings of the ZooKeeper session
+	u.access, err = openAccess(ctx, settings, mode, logger, nil)
 	if err != nil {
 		if errors.Is(err, errNoStore) {
 			err = fmt.Errorf("there are no users yet: %w", err)
 		}
-		closeErr := u.Close(context.WithoutCancel(ctx)) // the result of openAccess must be closed even after an error
+		closeErr := u.Close(context.WithoutCancel(ctx))
 		return u, errors.Join(err, closeErr)
 	}
 	u.manager = users.New(zkmeta.New(u.access.session).Configs.Offline()) // Offline allows writes while there is no controller

@@ -25,13 +25,11 @@ func ReadZnodes(ctx context.Context, settings *config.Settings, logger *slog.Log
 
 // openWithoutChroot connects to the cluster's ZooKeeper. The session has no chroot, because it would create that znode if it is missing.
 // The chroot is returned as root instead, and the caller must put it before each path. The caller closes a, also after an error.
-//
-// The mode storeRequired expects that a broker has used the ZooKeeper before, if it is an embedded one.
 func openWithoutChroot(ctx context.Context, settings *config.Settings, logger *slog.Logger) (a *access, root string, err error) {
 	a, err = openAccess(ctx, settings, storeRequired, logger, func(c *session.Config) {
 		root = c.Chroot
 		c.Chroot = ""
-		raiseInFlight(c) // allows more outstanding requests, to read many znodes quickly
+		raiseInFlight(c)
 	})
 	return a, root, err
 }

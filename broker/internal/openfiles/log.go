@@ -38,7 +38,6 @@ func (h limitedHandler) WithGroup(name string) slog.Handler {
 	return limitedHandler{h.Handler.WithGroup(name), h.limit}
 }
 
-// advice tells the operator how to get more descriptors.
 const advice = "raise the limit of open files: ulimit -n, or LimitNOFILE of the service"
 
 // lacksDescriptors reports whether a line is about EMFILE or ENFILE. It looks only at error values, not at texts.
@@ -47,7 +46,7 @@ func lacksDescriptors(r slog.Record) (found bool) {
 	r.Attrs(func(a slog.Attr) bool {
 		err, _ := a.Value.Any().(error)
 		found = errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
-		return !found // continue until one is found
+		return !found
 	})
 	return found
 }

@@ -9,9 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// Brokers probe each other, and store a "vote" in ZooKeeper against a broker that they cannot reach. With enough votes they
-// evict it: they delete its registration, although its ZooKeeper session still exists (see package failover).
-
 // FailoverOf returns the broken network links of this broker, and the latest evictions of the cluster, for a diagnosis.
 func FailoverOf(s failover.Status) diagnose.Failover {
 	f := diagnose.Failover{Links: linksOf(s.Unreachable)}

@@ -1,5 +1,5 @@
-// Package reporter writes this broker's reports about itself, for the console and "gracchus doctor". Their types are
-// in admin/report. A "queue" is a share group.
+// Package reporter writes this broker's reports about itself, for the console and "gracchus doctor". Their types are in
+// admin/report.
 package reporter
 
 import (

@@ -13,9 +13,9 @@ func SetAsideOf(files []storage.AsideFile) []diagnose.SetAside {
 	var all []diagnose.SetAside
 	for _, f := range files {
 		all = append(all, diagnose.SetAside{
-			Pattern:   filepath.Join(filepath.Dir(f.Path), storage.AsidePattern), // a glob for all such files in this log directory
+			Pattern:   filepath.Join(filepath.Dir(f.Path), storage.AsidePattern),
 			Partition: f.Partition,
-			First:     f.First, // the first and the last offset in the file
+			First:     f.First,
 			Last:      f.Last,
 			Bytes:     f.Bytes,
 			Expires:   f.Expires(),

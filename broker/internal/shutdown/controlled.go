@@ -28,8 +28,8 @@ type Controlled struct {
 	View     *cluster.View
 	Send     func(ctx context.Context, controller int32, req kmsg.Request) (kmsg.Response, error)
 	Leads    func() bool // whether this broker leads partitions that have other replicas
-	// Prepare waits for the in-sync replicas to copy every record that this broker has acknowledged to a producer. It returns
-	// false if they do not catch up.
+	// Prepare waits for the in-sync replicas to replicate every record that this broker has acknowledged to a producer. It
+	// returns false if they do not catch up.
 	Prepare func(context.Context) bool
 	Logger  *slog.Logger
 }
@@ -99,12 +99,10 @@ func (s *Controlled) linger(ctx context.Context) {
 	_, _ = s.View.Wait(ctx, s.alone) // the time-out is the usual end
 }
 
-// alone reports whether no other broker is alive.
 func (s *Controlled) alone(snapshot *cluster.Snapshot) bool {
 	return !slices.ContainsFunc(snapshot.Brokers(), func(b cluster.Broker) bool { return b.ID != s.BrokerID })
 }
 
-// request sends one ControlledShutdown request.
 func (s *Controlled) request(ctx context.Context, controller int32) error {
 	if controller < 0 {
 		return errors.New("no controller is known")

@@ -19,7 +19,7 @@ type Budget struct {
 	Metric string
 
 	What     string // such as "memory for transactional ids"; doctor says "It limits WHAT to 48 MiB"
-	Follows  string // how the value depends on the host, such as "1/16 of the heap"; for a buffer, from a small heap on
+	Follows  string // how the value depends on the host, such as "1/16 of the heap", or "nothing" and a reason; for a buffer, from a small heap on
 	Unit     Unit
 	Value    func(Host) int64
 	Setting  string // the setting that overrides the value; empty if there is none
@@ -41,7 +41,6 @@ type Budget struct {
 	ByUse bool
 }
 
-// The values of HarmlessFor.
 const (
 	// burstDuration is for work that comes all at once, at a start or a fail-over.
 	burstDuration = 2 * time.Minute
@@ -52,7 +51,6 @@ const (
 // Unit is the unit of a budget's limit and use.
 type Unit int
 
-// The units.
 const (
 	Bytes Unit = iota
 	Count

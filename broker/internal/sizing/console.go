@@ -4,7 +4,6 @@ package sizing
 // console's users share it. A page that needs more than the limit is not refused: it runs while no other such page does.
 func (h Host) ConsoleReadingBytes() int64 { return h.HeapBytes / 4 }
 
-// consoleBudgets describes this limit for the documentation and for "gracchus doctor".
 var consoleBudgets = []Budget{{
 	Name: "console_readings", What: "memory for the console's readings of the whole cluster", Follows: "1/4 of the heap",
 	Unit: Bytes, Value: Host.ConsoleReadingBytes, Waits: true,

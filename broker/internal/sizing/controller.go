@@ -8,8 +8,6 @@ const controllerPartitionBytes = 1200
 // In a larger cluster, the broker lets other brokers go first in the controller election.
 func (h Host) ControllerPartitions() int { return int(h.HeapBytes / controllerPartitionBytes) }
 
-// controllerBudgets describes this limit for the documentation and for the command "gracchus doctor". Follows says how the limit
-// depends on the host. ByUse makes doctor report it while the cluster has more partitions, although nothing is refused.
 var controllerBudgets = []Budget{
 	{
 		Name: "controller_partitions", What: "partitions of a cluster that the broker can control", Unit: Count,

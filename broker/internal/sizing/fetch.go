@@ -1,8 +1,5 @@
 package sizing
 
-// This file has the budgets for fetches. A budget is a limit on memory or on concurrent work. Most are a share of the heap or of
-// the cores of the host, so that they need no setting. The table fetchBudgets at the end describes them for operators.
-
 // ClientSessionBytes is the memory for the fetch sessions of clients.
 func (h Host) ClientSessionBytes() int64 { return h.HeapBytes / 12 }
 
@@ -38,11 +35,6 @@ const (
 	largeFetchAdvice = "Let these consumers wait longer (fetch.wait.max.ms) or read fewer partitions each, or give the broker more cores."
 )
 
-// fetchBudgets has the texts for the documentation and for "gracchus doctor". It enforces nothing. In a row:
-//
-//   - Follows says how the value depends on the host.
-//   - Waits means that work waits while the budget is full, instead of being refused.
-//   - HarmlessFor is how long the budget can be full before doctor reports it. burstDuration covers a start or a fail-over.
 var fetchBudgets = []Budget{
 	{
 		Name: "client_fetch_sessions", What: "memory for the fetch sessions of clients",

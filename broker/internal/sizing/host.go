@@ -1,5 +1,9 @@
-// Package sizing derives a broker's limits of memory, concurrency and speed from the memory and the cores of its
-// host. The broker passes the results to its parts when it builds them.
+// Package sizing derives a broker's limits of memory, concurrency and speed from the memory and the cores of its host. The
+// broker passes the results to its parts when it builds them.
+//
+// Each file has methods of [Host] that compute budgets, and a table of [Budget] that describes them for the manual and for
+// "gracchus doctor". steps.go has the rules by which budgets grow. Packages internal/sys/budget, share, relay and mirror define
+// the words of their subjects.
 package sizing
 
 import "math"
@@ -7,7 +11,6 @@ import "math"
 // defaultHeapBytes stands in for a heap without a known limit.
 const defaultHeapBytes = 1 << 30
 
-// Host has the resources that a broker may use.
 type Host struct {
 	HeapBytes int64 // the limit of the heap
 	Cores     int   // those that the budgets follow

@@ -2,8 +2,6 @@ package sizing
 
 import "github.com/gracchus-mq/gracchus/config"
 
-// This file derives the limits for logs and their compaction from the host's heap and cores.
-
 // keyBytes is Kafka's default of log.cleaner.dedupe.buffer.size: the memory in which all compaction threads together keep the
 // keys of records.
 const keyBytes = 128 << 20
@@ -29,9 +27,6 @@ func (h Host) LogFiles() int { return 100_000 * h.heapSteps() }
 // 1024, but never more than a quarter of the limit.
 func ReservedFiles(limit int) int { return min(limit/4, max(1024, limit/20)) }
 
-// logBudgets describes these limits for the reference documentation, and for "gracchus doctor", which gives the Advice when a limit
-// is reached. Follows says in words how Value depends on the host. Waits means that work waits at the limit and is not refused.
-// doctor ignores up to HarmlessRate refusals a second, and a limit that stays reached for less than HarmlessFor.
 var logBudgets = []Budget{
 	{
 		Name: "log_files", What: "open log files", Unit: Count,

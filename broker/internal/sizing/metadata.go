@@ -4,7 +4,6 @@ package sizing
 // partitions with three replicas take about 46 MB for each listener and format that clients use.
 func (h Host) MetadataCacheBytes() int64 { return h.HeapBytes / 8 }
 
-// metadataBudgets describes this limit for the reference documentation and for "gracchus doctor".
 var metadataBudgets = []Budget{
 	{
 		Name: "metadata_cache", What: "memory for the encoded metadata of all topics",

@@ -1,7 +1,6 @@
 package sizing
 
-// This file sizes the work with remote systems: tiered storage, and mirrors, which copy topics from other clusters.
-// h.workSteps(n) is the factor min(cores / n, heap / 768 MiB), rounded down, and at least 1.
+// This file sizes the work with remote systems: tiered storage, and mirrors.
 
 // RemoteReadBytes is the memory for all reads from tiered storage, with their read-ahead and indexes.
 func (h Host) RemoteReadBytes() int64 { return h.buffer(8<<20, max(64<<20, h.HeapBytes/32)) }
@@ -19,9 +18,6 @@ func (h Host) Uploads() int { return int(h.buffer(1, 10)) * h.workSteps(16) }
 // MirrorBytes is the memory for the fetch responses of all mirrors. 64 MiB are enough for four fetchers of near sources.
 func (h Host) MirrorBytes() int64 { return h.buffer(4<<20, max(64<<20, h.HeapBytes/32)) }
 
-// remoteBudgets describes these limits for the reference documentation and for "gracchus doctor". Follows says how a limit
-// depends on the host. HarmlessFor is how long a limit may be reached before doctor reports it.
-// Check names another check of doctor that gives the advice.
 var remoteBudgets = []Budget{
 	{
 		Name: "remote_reads", What: "memory for reads from tiered storage",

@@ -17,8 +17,8 @@ func (h Host) ReplicaFetchers(others int) int {
 func (h Host) ReplicaResponseBytes() int64 { return h.buffer(4<<20, h.HeapBytes/4) }
 
 // CopySteps is the number of steps between two pauses, when a follower catches up or a log moves between disks. Each step
-// copies one piece of the log. The pause leaves a core to producers, which matters less with many cores. The number has an upper
-// limit, because the pauses also relieve the disks and the network.
+// transfers one piece of the log. The pause leaves a core to producers, which matters less with many cores. The number has an
+// upper limit, because the pauses also relieve the disks and the network.
 func (h Host) CopySteps() int { return min(max(h.Cores/2, 1), 8) }
 
 // DirectoryAppendBytes is how many bytes of clients' records may wait for one log directory. It is a small part of the memory
@@ -36,10 +36,6 @@ func (h Host) TransactionConnections() int { return min(max(h.Cores/8, 1), 4) }
 // MarkerWriters is how many goroutines may write the transaction markers of one request.
 func (h Host) MarkerWriters() int { return max(h.Cores/2, 1) }
 
-// replicationBudgets describes the sizes above, for the table in docs/reference/limits.md and the advice of gracchus doctor.
-// Follows says how a size depends on the host, and WhenFull what happens at the limit. HarmlessFor is how long a budget may be
-// full before doctor reports it. Waits means that work waits at the limit, and is not refused. A row has either a Name, under which the
-// broker reports its use, or a Metric that shows its effect.
 var replicationBudgets = []Budget{
 	{
 		What: "fetchers for each leader, among three brokers", Unit: Count, Setting: "num.replica.fetchers",

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// This file derives the limits ("budgets") of the broker's network server from the host's heap and cores. Most of the budgets exist
-// twice, once for clients and once for other brokers, so that brokers never wait behind clients.
+// This file has the budgets of the network server. Most of the budgets exist twice, once for clients and once for other brokers, so
+// that brokers never wait behind clients.
 //
 // A typical budget has a fixed part, which suits a small heap of 768 MiB, and a share of furtherHeap, which is the heap above that.
 
@@ -49,11 +49,6 @@ func (h Host) OverflowConnections(openFiles int) int {
 // HandshakesAtOnce is how many TLS handshakes compute at the same time. The other cores are left for requests.
 func (h Host) HandshakesAtOnce() int { return max(h.Cores/2, 1) }
 
-// serverBudgets describes the budgets for the reference documentation and for the command "gracchus doctor".
-//   - Follows says in words how Value depends on the host.
-//   - Waits means that work waits for a full budget, and is not refused.
-//   - The doctor prints Advice if a budget is full for longer than HarmlessFor. burstDuration is long enough for the
-//     rush of work at a start or a fail-over.
 var serverBudgets = slices.Concat(serverBudgetsOf("client"), serverBudgetsOf("broker"), []Budget{
 	{
 		Name: "one_request", What: "memory to handle one request", Follows: "1/2 of the heap", Value: Host.MaxWorkBytes,

@@ -16,28 +16,20 @@ func (h Host) ShareBytes() int64 { return h.HeapBytes / 16 }
 // ShareSessions is the number of share sessions. It is Kafka's default of 2,000 for each 768 MiB of heap, and at least that default.
 func (h Host) ShareSessions() int { return 2000 * h.heapSteps() }
 
-// ShareClaims limits the claims on this broker. A record that may have crashed a worker (a member of a share group) is delivered alone,
-// so that another crash can be blamed on it. The delivering broker therefore "claims" the worker on the other brokers, which then give
-// that worker no records. A broker also stores claims for workers that have no session with it, so this limit is higher than
-// ShareSessions.
+// ShareClaims limits the claims on this broker. A broker also stores claims for workers that have no session with it, so this limit is
+// higher than ShareSessions.
 func (h Host) ShareClaims() int { return 5 * h.ShareSessions() }
 
-// ShareStateBytes is the memory of the share coordinator. It keeps a "state" for each share-partition, which says how far the
-// delivery of each record has come.
+// ShareStateBytes is the memory of the share coordinator.
 func (h Host) ShareStateBytes() int64 { return h.HeapBytes / 16 }
 
-// RelayBytes is the memory for relay topics, which keep records until they are due and then copy them to other topics. It holds the
-// list of the pending records, and the ids by which duplicates are recognized. A producer can end a pending record with a
-// "decision": another record that commits it, rolls it back or cancels it.
+// RelayBytes is the memory for relay topics. It holds the list of the pending records, and the ids by which duplicates are
+// recognized.
 func (h Host) RelayBytes() int64 { return h.HeapBytes / 8 }
 
 // RelayCacheBytes is the memory for the records that relay topics have read from their logs, and will soon need again.
 func (h Host) RelayCacheBytes() int64 { return h.buffer(4<<20, max(64<<20, h.HeapBytes/32)) }
 
-// stateBudgets describes the sizes above, for the table in docs/reference/limits.md and the advice of gracchus doctor. Follows says
-// how a size depends on the host, and WhenFull what happens at the limit. HarmlessFor is how long a budget may be full before
-// doctor reports it. Check names another check of doctor that reports the budget instead. For a fixed size, Follows is "nothing",
-// with the reason after a colon.
 var stateBudgets = []Budget{
 	{
 		Name: "groups", What: "memory for groups and committed offsets",

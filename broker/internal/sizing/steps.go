@@ -1,7 +1,5 @@
 package sizing
 
-// This file has the helpers with which the broker's limits (budgets) grow with the memory and the cores of its host.
-
 // smallHeapBytes is the heap limit on a host with 1 GiB of memory, called a small heap. Budgets grow in steps of this size.
 const smallHeapBytes = 768 << 20
 

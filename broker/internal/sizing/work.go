@@ -2,9 +2,7 @@ package sizing
 
 import "github.com/gracchus-mq/gracchus/protocol/record"
 
-// This file sizes the limits on work that runs at the same time. Most grow in steps. In h.workSteps(n), each step needs n cores and
-// 768 MiB of heap, and the result is at least 1. For example, with 16 cores and 1.5 GiB of heap, h.workSteps(4) is 2, because the
-// heap allows only two steps. The tables at the end describe the limits for the manual and for "gracchus doctor".
+// This file sizes the limits on work that runs at the same time.
 
 // SpareCores is how many requests or tasks of one kind may compute at a time. It leaves one processor free for Produce and Fetch
 // requests, which would otherwise wait behind the other work. On a host with two processors, the free one lowers their wait from
@@ -19,7 +17,7 @@ func (h Host) WaitingHandlers() int { return 16 * h.workSteps(8) }
 func (h Host) Conversions() int { return h.Cores }
 
 // LargeBatches is how many batches of record.LargePayload (32 MiB) may be decompressed at a time. It also limits how many
-// partitions of relay topics, which copy their records to other topics, may hold large batches.
+// partitions of relay topics may hold large batches.
 func (h Host) LargeBatches() int { return h.workSteps(2) }
 
 // DecompressedBytes is the memory for all decompressed batches that are larger than 1 MiB.
@@ -27,10 +25,10 @@ func (h Host) DecompressedBytes() int64 {
 	return h.buffer(4<<20, int64(h.LargeBatches())*record.LargePayload)
 }
 
-// Decoders is how many partitions may hold decoded batches at a time. Queues (share groups) and relay topics each have this limit.
+// Decoders is how many partitions may hold decoded batches at a time. Queues and relay topics each have this limit.
 func (h Host) Decoders() int { return int(h.buffer(2, 4)) * h.workSteps(4) }
 
-// DeadLetterWriters is how many partitions of queues hold dead letters, the copies of failed records, in memory at a time.
+// DeadLetterWriters is how many partitions of queues hold dead letters in memory at a time.
 func (h Host) DeadLetterWriters() int { return 2 * h.Decoders() }
 
 // GarbageBytes is how much garbage may accumulate before the garbage collector runs. Package heap allows less for a very small heap,
@@ -38,12 +36,6 @@ func (h Host) DeadLetterWriters() int { return 2 * h.Decoders() }
 // collections, and each would interrupt twice as many cores.
 func (h Host) GarbageBytes() int64 { return (12 << 20) * int64(h.workSteps(2)) }
 
-// workBudgets describes the limits above. The fields of a row are:
-//
-//   - Name: the budget's label in the metrics. A row without a Name has a Metric that shows its effect.
-//   - Follows: how Value depends on the host, in words.
-//   - Waits: work waits at the limit, and is not refused.
-//   - HarmlessFor: how long the use can stay at the limit before doctor reports it. burstDuration covers a start or a fail-over.
 var workBudgets = []Budget{
 	{
 		Name: "decompressions", What: "batches that are decompressed at a time", Unit: Count,
@@ -101,7 +93,6 @@ var workBudgets = []Budget{
 	},
 }
 
-// handlerBudgets describes the limits on the requests of one API.
 var handlerBudgets = []Budget{
 	{
 		Name: "handlers", What: "requests of one API, such as Metadata or CreateTopics, that are handled at a time", Unit: Count,

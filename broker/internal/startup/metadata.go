@@ -73,7 +73,7 @@ const topicsPerRead = 500
 
 // expectedTopics returns the topics that the controller will send, and the number of their partitions.
 func (w *MetadataWaiter) expectedTopics(ctx context.Context) (expected []expectedTopic, partitions int, err error) {
-	names, err := w.ZooKeeper.List(ctx, nil) // nil sets no watch, here and below
+	names, err := w.ZooKeeper.List(ctx, nil)
 	if err != nil {
 		return nil, 0, err
 	}

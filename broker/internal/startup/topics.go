@@ -37,7 +37,7 @@ func (c *TopicCreator) Create(ctx context.Context) error {
 	if len(wanted) == 0 {
 		return nil
 	}
-	existing, err := c.ZooKeeper.List(ctx, nil) // nil sets no watch
+	existing, err := c.ZooKeeper.List(ctx, nil)
 	if err != nil {
 		return err
 	}
@@ -106,17 +106,16 @@ func (c *TopicCreator) awaitReplicas(ctx context.Context, wanted []config.NewTop
 	for _, t := range wanted {
 		replicasByName[t.Name] = replicasOf(t)
 	}
-	// Leave out the topics for which there are still too few brokers.
 	return slices.DeleteFunc(wanted, func(t config.NewTopic) bool {
 		brokersNeeded := replicasOf(t)
-		// A relay topic copies its records to target topics. It is created only if those can be created too.
+		// A relay topic is created only if its targets can be created too.
 		if relay, _ := relayconfig.Parse(c.Settings.NewTopicConfigs[t.Name]); relay != nil {
 			for _, target := range relay.NamedTopics() {
 				brokersNeeded = max(brokersNeeded, replicasByName[target])
 			}
 		}
 		if brokersNeeded <= len(view.Brokers()) {
-			return false // keep the topic
+			return false
 		}
 		c.Logger.Warn("a topic is not created, because it needs more brokers; the next one that starts with this setting creates it",
 			"topic", t.Name, "replicas", brokersNeeded, "brokers", len(view.Brokers()))

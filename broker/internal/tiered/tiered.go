@@ -1,5 +1,4 @@
-// Package tiered connects the parts of tiered storage for one broker. Tiered storage copies log segments to a remote "store",
-// such as an S3 bucket, and records them in a metadata topic.
+// Package tiered connects the parts of tiered storage for one broker. Package tiering defines the words.
 //
 // The broker calls New and AddTo before it creates its replicas, and Start afterwards. To stop, it calls Drain and later Stop.
 package tiered
@@ -35,7 +34,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// Config has the parts of a broker that exist before its replicas.
 type Config struct {
 	BrokerID  int32
 	ClusterID string
@@ -54,7 +52,7 @@ type Config struct {
 
 // Storage is a broker's tiered storage. If that is off, the broker has a nil *Storage, on which AddTo, Start and Drain do nothing.
 type Storage struct {
-	Manager *tiering.Manager // copies segments to the store, and deletes them there
+	Manager *tiering.Manager // uploads segments to the store, and deletes them there
 
 	cfg       Config
 	bucket    bucket.Bucket     // the connection to the store
@@ -134,7 +132,7 @@ func (s *Storage) AddTo(cfg replica.Config) replica.Config {
 	return cfg
 }
 
-// Start starts the copies, the deletions and the heartbeat. Call it before the controller can make this broker a leader or a
+// Start starts the uploads, the deletions and the heartbeat. Call it before the controller can make this broker a leader or a
 // follower.
 func (s *Storage) Start(replicas *replica.Replicas, topicManager *topics.Manager) {
 	if s == nil {
@@ -161,7 +159,7 @@ func (s *Storage) Start(replicas *replica.Replicas, topicManager *topics.Manager
 	s.heartbeat.Start()
 }
 
-// Drain ends the copies and deletions. They write their metadata through the broker's network server, so call Drain before
+// Drain ends the uploads and deletions. They write their metadata through the broker's network server, so call Drain before
 // that server begins to stop.
 func (s *Storage) Drain(ctx context.Context) error {
 	if s == nil {
@@ -180,7 +178,7 @@ func (s *Storage) Stop(ctx context.Context) error {
 	return err
 }
 
-// CheckOwnStore is called before a mirror's copy of a topic becomes tiered. Such a copy has the same topic id as its original in
+// CheckOwnStore is called before a mirror's copy of a topic becomes tiered. The copy has the same topic id as its original in
 // another cluster, so in a shared store the two clusters would delete each other's segments. CheckOwnStore therefore returns an
 // error if the store has a heartbeat of another cluster, or already has objects of the topic.
 func (s *Storage) CheckOwnStore(ctx context.Context, topic string, id protocol.TopicID) error {

@@ -10,18 +10,18 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// CheckRoles reads from ZooKeeper whether the controller has moved leaderships away from this broker, and gives those up.
-// Normally the controller sends a broker its roles (leader or follower), but it may have been unable to reach this one.
-// CheckRoles also writes the new states into the view, which is the broker's metadata cache, so that clients find the new leaders.
+// CheckRoles reads from ZooKeeper whether the controller has moved leaderships away from this broker, and gives those up. Normally
+// the controller sends a broker its roles, but it may have been unable to reach this one. CheckRoles also writes the new states
+// into the view, so that clients find the new leaders.
 func (b *Broker) CheckRoles(ctx context.Context) error {
 	entries, err := b.movedAway(ctx)
 	if err != nil {
 		return err
 	}
 	view := b.View.Snapshot()
-	var changes []replica.RoleChange  // for the replicas
-	var updates []cluster.TopicUpdate // for the view
-	indexes := map[string]int{}       // the index of each topic in updates
+	var changes []replica.RoleChange
+	var updates []cluster.TopicUpdate
+	indexes := map[string]int{}
 	for _, e := range entries {
 		known, inView := view.Partition(e.TopicPartition)
 		if !inView { // the state in ZooKeeper has no list of replicas, so the role cannot be built without the view
@@ -33,7 +33,6 @@ func (b *Broker) CheckRoles(ctx context.Context) error {
 			change.Leader = cluster.NoLeader // elections rely on it that this broker fetches nothing until it has registered again
 		}
 		changes = append(changes, change)
-		// Find the topic's entry in updates, or append a new one.
 		update := protocol.TopicEntry(&updates, indexes, e.Topic, func() cluster.TopicUpdate {
 			return cluster.TopicUpdate{Name: e.Topic, ID: topic.ID}
 		})

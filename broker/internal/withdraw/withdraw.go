@@ -44,8 +44,8 @@ func (b *Broker) Listen(ctx context.Context) error { return b.Listeners.Resume(c
 // Open serves clients.
 func (b *Broker) Open() { b.Server.Open() }
 
-// SetMember records whether the broker is a member of the fail-over group, whose brokers probe and may evict each other. A
-// member does not register by itself in a new ZooKeeper session, because package failover decides when it does.
+// SetMember records whether the broker is a member of the fail-over group. A member does not register by itself in a new
+// ZooKeeper session, because package failover decides when it does.
 func (b *Broker) SetMember(member bool) { b.Registration.SetAutomatic(!member) }
 
 // Register registers the broker again, and returns its new broker epoch. It also removes from the view the topics that were
@@ -59,7 +59,7 @@ func (b *Broker) Register(ctx context.Context, id session.ID) (int64, error) {
 	if err := b.Registration.Register(ctx, id); err != nil {
 		return 0, err
 	}
-	names, err := b.Topics.List(ctx, nil) // nil: no watch
+	names, err := b.Topics.List(ctx, nil)
 	if err != nil {
 		return 0, err
 	}

@@ -96,7 +96,6 @@ func StartEmbedded(ctx context.Context, env hostenv.Env, cfg config.ZooKeeper, p
 	return e, nil
 }
 
-// serve serves the clients of one listener until the server stops.
 func (e *Embedded) serve(l net.Listener, serve func(net.Listener) error, logger *slog.Logger) {
 	e.serving.Go(func() {
 		if err := serve(l); !errors.Is(err, zkserver.ErrStopped) {

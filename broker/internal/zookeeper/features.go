@@ -18,9 +18,9 @@ import (
 // leaveTimeout limits how long a stop waits for ZooKeeper to turn the features off.
 const leaveTimeout = 2 * time.Second
 
-// Features keeps the feature levels in the znode /feature at the highest levels that all registered brokers support. It
-// also caches them for ApiVersions. A feature, such as queue.version, is on only while every broker lists it in its registration.
-// The levels are in a field of their own in that znode, called Gracchus, which Kafka ignores.
+// Features keeps the feature levels in the znode /feature at the highest levels that all registered brokers support. It also
+// caches them for ApiVersions. A feature is on only while every broker lists it in its registration. The levels are in a field of
+// their own in that znode, called Gracchus, which Kafka ignores.
 //
 // Every broker updates the znode, because the controller might be Kafka or an older release, which does not. The levels follow
 // from the registrations alone, so brokers of different releases agree. Each write is conditional on the version of the
@@ -170,7 +170,7 @@ func (f *Features) leave(ctx context.Context) error {
 		return nil // only a broker that was part of the cluster writes
 	}
 	for {
-		stored, version, _, err := f.zk.Cluster.Feature(ctx, nil) // nil sets no watch
+		stored, version, _, err := f.zk.Cluster.Feature(ctx, nil)
 		if err != nil {
 			return err
 		}

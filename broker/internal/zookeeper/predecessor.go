@@ -96,10 +96,9 @@ func (p *predecessor) saveWithTimeout(ctx context.Context, id session.ID, passwo
 	}
 }
 
-// save saves the session's id and password.
 func (p *predecessor) save(id session.ID, password []byte) error {
 	locks, err := p.locks()
-	if err != nil { // save the session without the locks
+	if err != nil {
 		p.logger.Debug("after a crash the next start waits until the ZooKeeper session expires", "reason", err)
 	}
 	data, err := json.Marshal(savedSession{

@@ -59,7 +59,7 @@ func maxRequestBytes(cfg config.ZooKeeper) int {
 	switch {
 	case cfg.Embedded:
 		return min(limit, zkserver.LargestRequest)
-	case cfg.MaxPacketBytes == 0: // not set: use the default of Kafka's client, which is above ZooKeeper's
+	case cfg.MaxPacketBytes == 0:
 		return session.DefaultMaxPacketBytes
 	}
 	return limit
