@@ -54,7 +54,6 @@ func startProcess(args []string, logFile string, report func(text string)) (*pro
 	return p, nil
 }
 
-// start starts the process, and returns its standard error.
 func (p *process) start() (io.Reader, error) {
 	// The broker stops when its standard input ends. This pipe closes when the parent process ends, even if that is killed.
 	if _, err := p.cmd.StdinPipe(); err != nil {

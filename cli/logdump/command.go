@@ -17,9 +17,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file has the command "log dump". A Dump (dump.go) examines the files. It calls Dump.Show with an Item for
-// each thing that it finds, such as a batch or a record.
-
 // Command returns the commands for the files of logs.
 func Command() *cobra.Command {
 	log := &cobra.Command{Use: "log", Short: "Show and verify the files of a partition's log", RunE: cmdline.NeedsCommand}
@@ -93,7 +90,7 @@ func dumpPaths(cmd *cobra.Command, d *Dump, paths []string, asJSON bool) error {
 	d.Show = p.print
 	var errs []error
 	for _, path := range paths {
-		err := d.Path(path) // examines the file or directory
+		err := d.Path(path)
 		if errors.Is(err, os.ErrNotExist) {
 			err = exit.Errorf(exit.NotFound, "there is no file or directory %s", path)
 		}

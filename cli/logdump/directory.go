@@ -14,8 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// This file walks directories for a Dump. A "log directory" is an entry of a broker's log.dirs, and has a subdirectory with the
-// files of each partition. The broker may be running, so a file that disappears meanwhile is not reported.
+// The broker may be running, so a file that disappears while a directory is examined is not reported.
 
 // tieredCache is the directory in which Kafka keeps indexes of segments that it has moved to remote storage.
 const tieredCache = "remote-log-index-cache"
@@ -154,7 +153,7 @@ func (d *Dump) reportMissingPartitions(logDir string, l listing, saved storage.S
 	}
 	// A running broker may have deleted or created partitions during the dump. So report only those that are still in the
 	// checkpoints of both recovery points and high watermarks, and still have no directory.
-	now, _ := storage.ReadSavedOffsets(vfs.OS(), logDir) // readSavedOffsets has reported the error
+	now, _ := storage.ReadSavedOffsets(vfs.OS(), logDir)
 	for _, tp := range slices.SortedFunc(maps.Keys(missing), protocol.TopicPartition.Compare) {
 		_, isKnown := now.RecoveryPoints[tp]
 		path := filepath.Join(logDir, tp.String())

@@ -14,7 +14,7 @@ func (d *Dump) examineIndex(f *fileReader, name fileName, scope dumpScope) {
 		return
 	}
 	x := indexCheck{base: name.base, latestOffset: -1, latestValue: -1}
-	logPath := strings.TrimSuffix(d.path, name.suffix+name.state) + ".log" + name.state // state is "" or an ending such as ".deleted"
+	logPath := strings.TrimSuffix(d.path, name.suffix+name.state) + ".log" + name.state
 	log, err := openFileReader(logPath)
 	if err == nil {
 		defer log.close()

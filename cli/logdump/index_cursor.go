@@ -14,7 +14,7 @@ func (c *cursor) hasSegment() bool { return c.log != nil }
 // and also if the segment is missing or damaged. In these two cases the index is not to blame, so callers then check hasSegment.
 func (c *cursor) seek(accept func(header) bool) (ok bool) {
 	for c.log != nil && (c.batch.size == 0 || !accept(c.batch)) {
-		h, problem := c.log.header(c.batch.end())     // problem is "" if a valid batch begins there
+		h, problem := c.log.header(c.batch.end())
 		if problem == cutOff && c.log.refreshSize() { // the file ended within the batch, but a running broker has appended since
 			continue
 		}

@@ -105,14 +105,14 @@ func (p *partition) examineIndexOrSnapshot(f fileName) {
 
 // addSegmentToChain records a gap before a segment, and examines the segment.
 func (p *partition) addSegmentToChain(f fileName) {
-	p.chain.noteSegmentStart(f.base) // records the gap, if there is one
+	p.chain.noteSegmentStart(f.base)
 	if isFirstSegment := f.base == p.segmentBases[0]; isFirstSegment {
 		// The chain began at the first leader epoch, so that noteSegmentStart could find a gap before this segment. But the segment
 		// may also have records before that epoch, and examineFile would report every batch below next as damage.
 		p.chain.next = 0
 	}
 	problemsBefore := p.Totals.problems()
-	stillExists := p.examineFile(p.pathOf(f), wholeDirectory) // moves p.chain.next to the end of the segment
+	stillExists := p.examineFile(p.pathOf(f), wholeDirectory)
 	hasProblems := p.Totals.problems() != problemsBefore
 	p.chain.nextIsReliable = stillExists && !hasProblems
 }

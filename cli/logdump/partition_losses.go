@@ -8,8 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// This file decides whether segments of a log are lost. p.chain.next is where the examined segments end. p.chain.gaps has the
-// ranges of offsets [from, to) that are absent between two segments, or before the first one.
+// This file decides whether segments of a log are lost.
 //
 // A broker may be changing the directory meanwhile, so each check looks at the disk again before it reports a loss.
 
@@ -22,7 +21,7 @@ func (p *partition) checkEnd(saved storage.SavedOffsets) {
 		return
 	}
 	// The log seems too short. But a broker may have truncated it meanwhile, or begun a segment, so read the evidence again.
-	saved, _ = storage.ReadSavedOffsets(vfs.OS(), parentOf(p.dir)) // the first reading has reported these errors
+	saved, _ = storage.ReadSavedOffsets(vfs.OS(), parentOf(p.dir))
 	_, lastEpochStartNow, _ := commitlog.EpochRange(vfs.OS(), p.dir)
 	// A truncation lowers the start of the last epoch. A higher start belongs to records that came after the segments were examined.
 	p.lastEpochStart = min(p.lastEpochStart, lastEpochStartNow)
@@ -51,7 +50,7 @@ func (p *partition) highestKnownEnd(saved storage.SavedOffsets) int64 {
 }
 
 // checkGaps reports the gaps that neither compaction nor the deletion of records explains. Gracchus never leaves a gap between
-// segments. Kafka's compaction does, and so does a Kafka follower that copies a compacted log.
+// segments. Kafka's compaction does, and so does a Kafka follower that replicates a compacted log.
 func (p *partition) checkGaps(saved storage.SavedOffsets) {
 	logStart := saved.LogStarts[p.id]
 	cleanerCheckpoint := saved.Cleaned[p.id]

@@ -12,8 +12,8 @@ import (
 
 // itemPrinter prints each item as a line: its type and name=value for each field, or an object of JSON.
 type itemPrinter struct {
-	recordjson.Writer // has the buffer Out, and the methods Content, Decoded, Header and String
-	asJSON            bool
+	recordjson.Writer
+	asJSON bool
 }
 
 func (p itemPrinter) print(item Item) error {
@@ -87,7 +87,7 @@ func (p itemPrinter) content(b []byte) {
 
 // headers writes the headers of a record, which has at least one. In JSON they have the format of "gracchus consume".
 func (p itemPrinter) headers(headers Headers) {
-	separator := "[" // before the first header
+	separator := "["
 	for h := range headers {
 		p.Out.WriteString(separator)
 		separator = ","

@@ -56,8 +56,8 @@ func (d *Dump) examineSegment(f *fileReader, base int64, scope dumpScope) {
 
 // examineAt examines what is at a position, and returns the next position.
 func (s *segment) examineAt(position int64) int64 {
-	h, headerFlaw := s.reader.header(position)          // headerFlaw is "" for a valid batch header
-	if headerFlaw == cutOff && s.reader.refreshSize() { // the file ended within the batch, but a running broker has appended more since
+	h, headerFlaw := s.reader.header(position)
+	if headerFlaw == cutOff && s.reader.refreshSize() {
 		h, headerFlaw = s.reader.header(position)
 	}
 	if headerFlaw != "" {

@@ -54,7 +54,6 @@ func manual(root *cobra.Command) string {
 	return m.String()
 }
 
-// manPage collects the text of the page.
 type manPage struct{ strings.Builder }
 
 func (m *manPage) line(format string, args ...any) { fmt.Fprintf(m, format+"\n", args...) }

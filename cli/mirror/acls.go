@@ -15,11 +15,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// With --acls, a mirror makes the ACLs of this cluster equal to those of the source, the cluster that it copies.
-
-// aclQuestions is a step of "gracchus mirror create". If --acls turns the copy of ACLs on, it prints the changes that would
-// take rights away in this cluster, and returns the sentences with which to ask for the user's consent. old is the mirror as
-// it was before the command, which can be repeated to change a mirror.
+// aclQuestions is a step of "gracchus mirror create". If --acls turns the copying of ACLs on, it prints the changes that would
+// take rights away in this cluster, and returns the sentences with which to ask for the user's consent. old is the mirror as it
+// was before the command, which can be repeated to change a mirror.
 func (n *creation) aclQuestions(ctx context.Context, cl *kgo.Client, old *mirrors.Mirror) (questions []string, _ error) {
 	copiedBefore := old.ACLs.Mirror == n.name // ACLs.Mirror names the one mirror that copies the source's ACLs, or is ""
 	wantsCopy := n.acls
@@ -51,8 +49,8 @@ func showACLChanges(cmd *cobra.Command, preview mirrorstatus.ACLPreview) (questi
 	return questions
 }
 
-// resumeACLs is a step of "gracchus mirror follow". It turns the copy of ACLs on again if a switch has paused it, and no topic of
-// the source is promoted any more. If the copy stays off, the user gets a warning. The topics follow anyway, so that is no failure.
+// resumeACLs is a step of "gracchus mirror follow". It turns the copying of ACLs on again if a switch has paused it, and no topic
+// of the source is promoted any more. If it stays off, the user gets a warning. The topics follow anyway, so that is no failure.
 func (f following) resumeACLs(ctx context.Context, m *mirrors.Mirror, plan *mirrors.FollowPlan) {
 	name := m.ACLs.PausedMirror
 	if name == "" {
@@ -89,8 +87,8 @@ func (f following) askAndResumeACLs(ctx context.Context, mirror string) error {
 	return f.ResumeACLs(ctx, mirror)
 }
 
-// warnOfACLs is called before a switch, which lets the mirror's topics take writes here. It warns of anything that keeps the
-// ACLs from being up to date. It also warns that the switch ends their copy.
+// warnOfACLs is called before a switch. It warns of anything that keeps the ACLs from being up to date. It also warns that the
+// switch ends their copying.
 func warnOfACLs(cmd *cobra.Command, m *mirrors.Mirror) {
 	warn(cmd, m.ACLsLeftPaused().Lines()...)
 	if m.ACLs.Mirror != "" {

@@ -23,9 +23,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// A mirror copies topics from another cluster, the "source". Each broker finds the source's address and credentials in its file
-// NAME.properties. A topic in this cluster ("here") "follows" while it copies its counterpart in the source.
-
 // creation is one run of "mirror create".
 type creation struct {
 	topics, groups string
@@ -94,7 +91,6 @@ The command lists them, and asks. The ACLs of the cluster itself stay as they ar
 	return create
 }
 
-// parse turns the flags into settings.
 func (n *creation) parse() (err error) {
 	if n.topics == "" {
 		return exit.Usagef("--topics is missing; '.*' copies all topics")

@@ -16,9 +16,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// This file is the second half of "mirror create", after the mirror is stored. A topic "follows" while it is being copied from the
-// source cluster.
-
 // awaitStart waits until all topics follow, so that the user learns at once of a problem such as a missing permission. A large
 // mirror can take longer than timeout. awaitStart then fails, but the mirror goes on. Otherwise it prints the result and warnings.
 func (n *creation) awaitStart(ctx context.Context, cl *kgo.Client, timeout time.Duration) error {
@@ -28,8 +25,8 @@ func (n *creation) awaitStart(ctx context.Context, cl *kgo.Client, timeout time.
 	}
 	following := m.Names(mirrorconfig.Following)
 	say(n.cmd, "mirror %s copies %s: %s", n.name, text.Count(len(following), "topic"), cmp.Or(text.List(following, maxListedNames), "none"))
-	warn(n.cmd, m.NotFollowingExcept().Lines()...) // with no exception, so skipped and conflicting topics are included
-	if m.GroupsListed > 0 {                        // the source has groups to copy
+	warn(n.cmd, m.NotFollowingExcept().Lines()...)
+	if m.GroupsListed > 0 { // the source has groups to copy
 		n.warnOfStreams(ctx, cl, timeout)
 	}
 	if hasGroupPattern := n.groups != ""; hasGroupPattern && m.GroupsListed == 0 { // --groups matches no group

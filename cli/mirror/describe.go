@@ -18,9 +18,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// This file has "gracchus mirror describe". A mirror copies the topics and the groups' offsets of a source cluster to this cluster
-// ("here"). A queue is a share group, and a worker is one of its members.
-
 // describedMirror is the output of --json.
 type describedMirror struct {
 	Name          string               `json:"name"`
@@ -31,7 +28,7 @@ type describedMirror struct {
 	TopicProblems []describedProblem   `json:"topicProblems"`
 	Groups        []describedGroup     `json:"groups"`
 	QueuesHidden  bool                 `json:"queuesHidden"` // the source does not list queues that never had a worker
-	ACLsPaused    bool                 `json:"aclsPaused"`   // a switch has turned the copy of ACLs off
+	ACLsPaused    bool                 `json:"aclsPaused"`   // a switch has turned the copying of ACLs off
 }
 
 // describedProgress has null for what is unknown.
@@ -91,7 +88,7 @@ Notes say why a partition has stopped, and which topics are left out.`,
 			}
 			described := make([]describedMirror, len(all))
 			for i, m := range all {
-				m.AddIgnoredTopics(ctx, cl.Client.Client) // adds to m.Problems the topics that an older controller silently does not copy
+				m.AddIgnoredTopics(ctx, cl.Client.Client)
 				described[i] = describe(m)
 			}
 			return cmdline.PrintResult(cmd, described, func() error { return printMirrors(cmd, all, described) })
@@ -108,7 +105,7 @@ func findMirrors(ctx context.Context, cl *kgo.Client, names []string) ([]*mirror
 	return []*mirrors.Mirror{m}, err
 }
 
-// describe converts a mirror for the output. output.Known turns a negative number, which means unknown, into nil.
+// describe converts a mirror for the output.
 func describe(m *mirrors.Mirror) describedMirror {
 	errs := slices.Concat(m.Errors, m.GroupErrors, m.ACLProblems().Lines(), m.ACLsLeftPaused().Lines())
 	d := describedMirror{ // the lists start empty, so that the JSON has [] instead of null

@@ -13,10 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// A mirror copies topics from a source cluster into this one, the standby. A topic that is being copied "follows" the source. A
-// fail-over ends the copy and "promotes" the topic, so that it takes writes. A "drill" is a fail-over that is undone afterwards.
-
-// drillCommand returns the command "gracchus mirror drill".
 func drillCommand(c *connect.Flags) *cobra.Command {
 	drill := &cobra.Command{
 		Use:   "drill",
@@ -82,8 +78,8 @@ func beginDrill(ctx context.Context, cmd *cobra.Command, d *mirrors.Drill, m *mi
 			warn(cmd, fmt.Sprintf("%s is %s, so it is no part of the drill, and keeps what is written to it", t.Name, t.State))
 		}
 	}
-	warn(cmd, m.NotFollowingExcept().Lines()...) // with no exception: all that should follow, but does not
-	warn(cmd, m.StreamsNotes()...)               // names the Kafka Streams applications that could not continue here with their state
+	warn(cmd, m.NotFollowingExcept().Lines()...)
+	warn(cmd, m.StreamsNotes()...)
 	if err := cmdline.Confirm(cmd, "Begin a drill of %s? They copy nothing until it ends.", text.List(topics, maxListedNames)); err != nil {
 		return err
 	}
@@ -92,7 +88,7 @@ func beginDrill(ctx context.Context, cmd *cobra.Command, d *mirrors.Drill, m *mi
 		return failure(cmd, "the drill has not begun in all topics, so repeat the command", err)
 	}
 	say(cmd, "began a drill of %s", topicList(begun))
-	sayAborted(cmd, begun) // reports the open transactions that were aborted when the copy ended
+	sayAborted(cmd, begun)
 	return nil
 }
 
@@ -142,7 +138,7 @@ func discardDrill(ctx context.Context, cmd *cobra.Command, d *mirrors.Drill, top
 			return err
 		}
 	}
-	if err := d.CheckGroups(ctx, m); err != nil { // the groups must have no members
+	if err := d.CheckGroups(ctx, m); err != nil {
 		return failure(cmd, "nothing has changed", err)
 	}
 	if err := d.End(ctx, topics); err != nil {
@@ -150,7 +146,7 @@ func discardDrill(ctx context.Context, cmd *cobra.Command, d *mirrors.Drill, top
 	}
 	say(cmd, "discarded %s", amount(written))
 	say(cmd, "restored the offsets of the source's groups")
-	sayRewound(cmd, d.Rewound())       // the other groups, which were set back to where the drill began
-	warn(cmd, m.DrilledStateNote()...) // names the applications that may have kept state of the drill on their disks
+	sayRewound(cmd, d.Rewound())
+	warn(cmd, m.DrilledStateNote()...)
 	return nil
 }

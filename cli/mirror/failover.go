@@ -13,9 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// "mirror failover" ends the copy from a mirror's source cluster at once, so that the topics take writes in this cluster ("here").
-// A drill is a test of a fail-over: the records that producers write during the test are discarded afterwards.
-
 func failoverCommand(c *connect.Flags) *cobra.Command {
 	var keepDrill bool
 	failover := switchCommand(c, &cobra.Command{
@@ -60,10 +57,10 @@ func runFailover(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, bef
 		warn(cmd, "a replica that is away now will set the records of the drill aside, and doctor will name those files; "+
 			"delete them, and do not produce them again")
 	}
-	if err := s.EndACLs(ctx); err != nil { // stops copying the source's ACLs
+	if err := s.EndACLs(ctx); err != nil {
 		return err
 	}
-	if err := s.EndSearch(ctx); err != nil { // stops looking for new topics at the source, if all topics are switched
+	if err := s.EndSearch(ctx); err != nil {
 		return err
 	}
 	everyTopic := func(string) bool { return true }
@@ -78,14 +75,14 @@ func runFailover(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, bef
 // sayExpectedLosses prints each topic's lag, and warns of the groups and records that do not come over completely.
 func sayExpectedLosses(cmd *cobra.Command, before *mirrors.Mirror) {
 	for _, t := range before.Topics {
-		if t.State.ExpectsSource() || t.State.InDrill() { // the copy has not ended, so the topic can have a lag
+		if t.State.ExpectsSource() || t.State.InDrill() { // the copying has not ended, so the topic can have a lag
 			say(cmd, "%s: %s", t.Name, lastLag(t))
 		}
 	}
-	warn(cmd, before.AheadNote()...)    // groups whose offsets are higher here than at the source
-	warn(cmd, before.BacklogNotes()...) // queues that may skip their backlog
+	warn(cmd, before.AheadNote()...)
+	warn(cmd, before.BacklogNotes()...)
 
-	notCopying := before.NotFollowingExcept() // all topics and partitions that do not follow the source, with no exception
+	notCopying := before.NotFollowingExcept()
 	warn(cmd, notCopying.Lines()...)
 	warn(cmd, before.DeletedBeforeCopy().Lines()...)
 	warn(cmd, before.GroupProblems().Lines()...)

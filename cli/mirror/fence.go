@@ -17,10 +17,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// "gracchus mirror promote" makes the copies in this cluster stop following the source cluster, and take writes. A mirrors.Switch
-// carries that out. With --fence FILE it first "fences" the source's topics: they refuse producers, so that no record is left behind.
-
-// fenceFlag is the flag --fence, with the connection to the source that its file describes. Without the flag, the methods do nothing.
+// fenceFlag is the flag --fence, with the connection to the source that its file describes. A fence makes the source's topics refuse
+// producers, so that no record is left behind. Without the flag, the methods do nothing.
 type fenceFlag struct {
 	file   string
 	cfg    *client.Config
@@ -57,7 +55,7 @@ func (f *fenceFlag) prepare(ctx context.Context, cmd *cobra.Command, s *mirrors.
 			return exit.Usagef("%s names no broker: add the source's bootstrap.servers", f.file)
 		}
 	}
-	connecting, cancel := context.WithTimeout(ctx, s.Patience) // Patience is the command's timeout
+	connecting, cancel := context.WithTimeout(ctx, s.Patience)
 	defer cancel()
 	f.source, err = f.cfg.Connect(connecting, clientOptions(s.Patience)...)
 	if err != nil {
@@ -113,7 +111,7 @@ func awaitComplete(
 	}
 	// A fence can be an ACL that denies writes, and a mirror would copy that ACL to this cluster. A switch therefore stops the copying
 	// of ACLs before it fences. Tell the user how to start the copying again.
-	if copier := before.ACLs.Mirror; copier != "" { // the name of the mirror that copied ACLs
+	if copier := before.ACLs.Mirror; copier != "" {
 		warn(cmd, "mirror "+copier+" may have stopped copying ACLs; when the source has no fence, run gracchus mirror follow "+copier)
 	}
 	if removeErr != nil {

@@ -14,12 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// A mirror copies topics from a source cluster into this one. A topic that is being copied "follows" the source, and is
-// "closed": it refuses producers. A switch ends the copy. The command of this file makes topics follow again. Its plan lists
-// the topics that do not follow yet by their present state:
-//
-//   - Writable topics take writes here. Those of them that this mirror had copied until a switch are also listed as Promoted.
-//   - Fenced topics neither take writes nor follow, because the other cluster has taken over from them.
+// The plan of "mirror follow" lists the topics that do not follow yet as Writable or Fenced. The writable ones that this mirror
+// had copied until a switch are also listed as Promoted.
 
 func followCommand(c *connect.Flags) *cobra.Command {
 	var discard bool
@@ -52,8 +48,8 @@ type following struct {
 	*mirrors.Follow
 }
 
-// run plans the change, asks the user, and closes the topics. It then waits until the brokers have compared their logs with
-// the source's, and deals with the forks: the offsets from which logs differ.
+// run plans the change, asks the user, and closes the topics. It then waits until the brokers have compared their logs with the
+// source's, and deals with the forks.
 func (f following) run(ctx context.Context) error {
 	plan, err := f.Plan(ctx)
 	if err != nil {
@@ -68,7 +64,7 @@ func (f following) run(ctx context.Context) error {
 	if err := f.Begin(ctx, plan); err != nil {
 		return err
 	}
-	m, forks, err := f.Compare(ctx, plan.Names()) // m is the mirror's present state
+	m, forks, err := f.Compare(ctx, plan.Names())
 	if err == nil {
 		m, forks, err = f.resolveForks(ctx, m, forks)
 	}
@@ -87,14 +83,13 @@ func (f following) run(ctx context.Context) error {
 // checkAndAsk asks the user before the command closes topics that take writes, or deletes records. It fails without a question if
 // no topic can follow, or if it is unclear which topics the user means.
 func (f following) checkAndAsk(plan *mirrors.FollowPlan) error {
-	// plan.Names returns all topics that are to follow, including the promoted ones.
 	arePartlyPromoted := len(plan.Promoted) > 0 && len(plan.Promoted) < len(plan.Names())
 	switch {
 	case len(plan.Names()) == 0 && len(plan.Refused) > 0:
 		return failure(f.cmd, "nothing has changed", plan.Refused)
 	case len(plan.Names()) == 0:
 		return exit.Errorf(exit.NotFound, "no topic matches that both clusters have; the pattern is a regular expression for the whole name")
-	case f.Topics == nil && arePartlyPromoted: // f.Topics is the pattern of --topics
+	case f.Topics == nil && arePartlyPromoted:
 		return exit.Usagef("only some topics of mirror %s are promoted and take writes here: %s; say with --topics which are to follow",
 			f.Mirror, text.List(plan.Promoted, maxListedNames))
 	}

@@ -13,9 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// This file is the last step of "mirror follow". If a log differs from that of the mirror's source cluster, its "fork" is the offset
-// at which the two begin to differ. The mirror can copy again only after the log is truncated there.
-
 // resolveForks prints the forks. With --discard, it truncates the logs at their forks and compares them again. It leaves a whole
 // topic alone if any of its logs cannot be truncated. It returns the mirror's new state, and the forks that remain.
 func (f following) resolveForks(ctx context.Context, m *mirrors.Mirror, forks []mirrors.Fork) (*mirrors.Mirror, []mirrors.Fork, error) {

@@ -1,4 +1,6 @@
-// Package mirror has the command "mirror".
+// Package mirror has the command "mirror". The top-level package mirror defines the words of mirrors. A topic "follows" while
+// it is being copied from the source. It is then "closed": it refuses producers. A fenced topic neither takes writes nor
+// follows, because the other cluster has taken over from it.
 package mirror
 
 import (
@@ -130,7 +132,6 @@ func (p *patternFlag) String() string { return string(*p) }
 
 func (p *patternFlag) Type() string { return "string" }
 
-// parsePattern parses the value of a flag.
 func parsePattern(flag, value string) (mirrorconfig.Pattern, error) {
 	pattern, err := mirrorconfig.ParsePattern(value)
 	if err != nil {
@@ -166,7 +167,6 @@ func say(cmd *cobra.Command, format string, args ...any) {
 	fmt.Fprintln(cmd.OutOrStdout(), output.Printable(fmt.Sprintf(format, args...)))
 }
 
-// maxListedNames is the largest number of names that a message lists.
 const maxListedNames = 20
 
 // deleteCommand returns "mirror delete". In its help, "forgotten producers" are producers that still write to the source after the
@@ -191,7 +191,7 @@ producers. The command refuses while a topic follows: to end a trial, use
 					return fmt.Errorf("mirror %s still has topics that follow: %s; first run gracchus mirror promote or failover",
 						m.Name, text.List(stillFollowing, maxListedNames))
 				}
-				warn(cmd, m.UncopiedRecords().Lines()...) // the topics for which the source has records that this cluster lacks
+				warn(cmd, m.UncopiedRecords().Lines()...)
 				if err := cmdline.Confirm(cmd, "Delete mirror %s? Its topics stay.", m.Name); err != nil {
 					return err
 				}

@@ -14,11 +14,10 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// promotion is one run of "mirror promote". The command waits until this cluster ("here") has all records of the mirror's source
-// cluster. It then ends the copy, so that the topics take writes here.
+// promotion is one run of "mirror promote".
 type promotion struct {
 	still, wait time.Duration
-	fence       fenceFlag // makes the source's topics refuse producers
+	fence       fenceFlag
 }
 
 func promoteCommand(c *connect.Flags) *cobra.Command {
@@ -55,7 +54,7 @@ in those topics.`,
 // run carries out the promotion. before describes the selected topics as they were when the command began.
 func (p *promotion) run(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, before *mirrors.Mirror) error {
 	defer p.fence.close()
-	// A topic in a drill (a test of a fail-over) is not copied until an operator ends the drill. Waiting would be useless.
+	// A topic in a drill is not copied until an operator ends the drill. Waiting would be useless.
 	if err := before.DrillObstacles().Lasting().Err(); err != nil {
 		return failure(cmd, "nothing has changed", err)
 	}
@@ -73,9 +72,9 @@ func (p *promotion) run(ctx context.Context, cmd *cobra.Command, s *mirrors.Swit
 	return finishPromotion(ctx, cmd, s, before, caughtUpMirror)
 }
 
-// finishPromotion ends the copy of the topics in caughtUpMirror, and checks the result.
+// finishPromotion stops copying the topics in caughtUpMirror, and checks the result.
 func finishPromotion(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, before, caughtUpMirror *mirrors.Mirror) error {
-	if err := s.EndACLs(ctx); err != nil { // stops copying the source's ACLs
+	if err := s.EndACLs(ctx); err != nil {
 		return failure(cmd, repeatSwitch, err)
 	}
 	if _, err := stopCopy(ctx, cmd, s, caughtUpMirror.Has); err != nil {
@@ -85,7 +84,7 @@ func finishPromotion(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch,
 		return exit.With(exit.Failed,
 			failure(cmd, "the promoted topics take writes, but this cluster may lack records (gracchus mirror failover accepts that)", err))
 	}
-	if err := s.EndSearch(ctx); err != nil { // stops copying new topics, if the switch is for all topics
+	if err := s.EndSearch(ctx); err != nil {
 		return err
 	}
 	if s.Fence == nil {
@@ -106,11 +105,10 @@ func warnBeforePromotion(cmd *cobra.Command, m *mirrors.Mirror) {
 	hasMembersHere := func(g mirrorstatus.Group) bool { return g.MembersHere }
 	warn(cmd, m.GroupNote("these groups still have members at the source, whose later commits are not copied", hasMembersAtSource)...)
 	warn(cmd, m.GroupNote("these groups have members here, and keep their own offsets", hasMembersHere)...)
-	warn(cmd, m.AheadNote()...)    // groups with higher offsets here than at the source
-	warn(cmd, m.BacklogNotes()...) // share groups that may skip their backlog
+	warn(cmd, m.AheadNote()...)
+	warn(cmd, m.BacklogNotes()...)
 	warn(cmd, m.GroupProblems().Lines()...)
-	// Without arguments, NotFollowingExcept lists all topics and partitions that should follow the source, but do not.
 	warn(cmd, m.NotFollowingExcept().Lines()...)
-	warn(cmd, m.DeletedBeforeCopy().Lines()...) // records that the source deleted before they were copied
-	warn(cmd, m.Expired().Lines()...)           // records that retention has deleted only here
+	warn(cmd, m.DeletedBeforeCopy().Lines()...)
+	warn(cmd, m.Expired().Lines()...)
 }

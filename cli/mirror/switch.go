@@ -17,10 +17,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// A mirror copies topics from another cluster, the source, into this cluster ("here"), where they refuse producers. A switch
-// ends the copy, so that the topics take writes here. This file has what the two kinds of switch, "promote" and "failover", share.
+// This file has what the two kinds of switch, "promote" and "failover", share.
 
-// reminderInterval is the time between two lines about what a promotion waits for.
 const reminderInterval = 15 * time.Second
 
 // switchAction carries out a switch. The *mirrors.Mirror describes the state before it, and lists only the selected topics.
@@ -54,8 +52,8 @@ func switchCommand(c *connect.Flags, command *cobra.Command, carryOut switchActi
 			warn(cmd, err.Error())
 		}
 		warnOfACLs(cmd, m)
-		warn(cmd, m.NotSearching().Lines()...) // an earlier switch has ended the search for new topics to copy
-		warn(cmd, m.StreamsNotes()...)         // Kafka Streams applications that could not continue here
+		warn(cmd, m.NotSearching().Lines()...)
+		warn(cmd, m.StreamsNotes()...)
 		return carryOut(ctx, cmd, s, m)
 	}
 	return onTopics(c, command, usage, run)
@@ -80,7 +78,7 @@ func topicList(m *mirrors.Mirror) string {
 
 const repeatSwitch = "the switch is not complete, so repeat the command"
 
-// stopCopy ends the copy of the wanted topics, which makes them take writes.
+// stopCopy stops copying the wanted topics, which makes them take writes.
 func stopCopy(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, wanted func(topic string) bool) (*mirrors.Mirror, error) {
 	m, err := s.Stop(ctx, wanted)
 	if err != nil {

@@ -1,6 +1,10 @@
-// Package moves carries out plans that move replicas, with the requests of Kafka's protocol. It keeps no state of its
-// own: the controller knows the running moves, and the configurations show which throttles are set. A command on any
-// host can therefore finish what another has begun.
+// Package moves carries out plans that move replicas, with the requests of Kafka's protocol. It keeps no state of its own: the
+// controller knows the running moves, and the configurations show which throttles are set. A command on any host can therefore
+// finish what another has begun. ¶ The package uses these words: • A move is the reassignment of one partition, from the
+// replicas From to the replicas To. • The throttle limits the rate at which new replicas fetch. It consists of a rate on each
+// broker, and a list of throttled replicas ("partition:broker") on each topic. Both exist for two sides: leader and follower. •
+// A note saves a value for a later command, such as one that the operator had set before a move. It is a property in the
+// configuration that all brokers share.
 //
 // The package is not a public API: it may change in any release.
 package moves
@@ -33,7 +37,6 @@ type Cluster struct {
 	Timeout time.Duration
 }
 
-// broker returns a requestor for one broker.
 func (c Cluster) broker(id int32) kmsg.Requestor { return c.Client.Broker(int(id)) }
 
 // controller looks up the current controller for each request, and sends the request there within the timeout. kgo's own

@@ -42,7 +42,6 @@ func (c Cluster) describe(
 	return all, nil
 }
 
-// maxDescribed is how many topics one request describes.
 const maxDescribed = 1000
 
 // describeAtOnce is describe with a single request.

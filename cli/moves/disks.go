@@ -20,7 +20,7 @@ type DiskMove struct {
 	To        string `json:"to"`
 	Bytes     int64  `json:"bytes"`
 	BytesLeft int64  `json:"bytesLeft"`
-	Begun     bool   `json:"begun"` // the broker has a copy in To
+	Begun     bool   `json:"begun"` // the broker has a future log in To
 }
 
 // DiskMoves returns the moves that bring the chosen replicas of a broker into the log directory dir. If a chosen replica is in
@@ -79,7 +79,7 @@ type replicaLog struct {
 	bytes int64
 }
 
-// replicaLogs returns the logs that a broker uses, and Kafka's future logs: the copies that running moves are writing.
+// replicaLogs returns the logs that a broker uses, and the future logs that running moves are writing.
 func replicaLogs(dirs []kmsg.DescribeLogDirsResponseDir) (current, future map[plan.ID]replicaLog) {
 	current = map[plan.ID]replicaLog{}
 	future = map[plan.ID]replicaLog{}
@@ -141,7 +141,6 @@ func (c Cluster) FollowDiskMoves(ctx context.Context, broker int32, started []Di
 		return nil
 	}
 	var failingSince time.Time // since when diskProgress has failed without interruption; zero if it is not failing
-	// follow polls until no move is left. It retries after an error, unless that is a permanentError.
 	return c.follow(ctx, report, func() (Progress, error) {
 		dirs, err := c.logDirs(ctx, broker)
 		if err != nil {
@@ -180,7 +179,7 @@ func diskProgress(dirs []kmsg.DescribeLogDirsResponseDir, broker int32, started 
 		}
 	}
 	for _, m := range moves {
-		isCancellation := m.From == m.To // needs no copy in To
+		isCancellation := m.From == m.To // needs no future log in To
 		if !isCancellation && !m.Begun {
 			return p, fmt.Errorf("broker %d does not move %s any more: the move was cancelled, or has failed; see the broker's log", broker, m.ID)
 		}

@@ -23,8 +23,7 @@ func (c Cluster) Elect(ctx context.Context, ids []plan.ID) error {
 		topics[i] = id.Topic
 	}
 	topics = slices.Compact(topics)
-	// Wait until the metadata of every running broker shows the preferred leaders. awaitBrokers calls the function again for a
-	// broker as long as it returns an error.
+	// Wait until the metadata of every running broker shows the preferred leaders.
 	err := c.awaitBrokers(ctx, func(broker int32) error {
 		s, err := c.metadata(ctx, c.broker(broker), topics...)
 		if err != nil {
@@ -38,7 +37,7 @@ func (c Cluster) Elect(ctx context.Context, ids []plan.ID) error {
 		// Kafka sometimes misses the end of an election, and responds only after the request's timeout.
 		// A short timeout leaves time for the next attempt, which sees the new leaders in the metadata.
 		req.TimeoutMillis = c.timeoutMillis() / 10
-		resp, err := req.RequestWith(ctx, controller{c}) // sends it to the current controller
+		resp, err := req.RequestWith(ctx, controller{c})
 		if err != nil {
 			return err
 		}

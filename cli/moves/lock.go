@@ -17,9 +17,9 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// A command locks the cluster while it starts moves (partition reassignments) or changes their throttle. Kafka's protocol has
-// no lock, so the command writes a property into the configuration that all brokers share. It holds the lock once every broker
-// shows this property and no other lock. The name of the property says everything:
+// A command locks the cluster while it starts moves or changes their throttle. Kafka's protocol has no lock, so the command
+// writes a property into the configuration that all brokers share. It holds the lock once every broker shows this property and
+// no other lock. The name of the property says everything:
 //
 //	gracchus.moves.lock/SECONDS/RANDOM
 //
@@ -95,7 +95,7 @@ func (c Cluster) tryLock(ctx context.Context, own *commandLock) error {
 func (c Cluster) writeLock(ctx context.Context, ownLock string, expiredLocks []string) error {
 	change := edits{}
 	for _, name := range expiredLocks {
-		change[name] = "" // an empty value deletes the property
+		change[name] = ""
 	}
 	change[ownLock] = "true"
 	if err := c.alter(ctx, brokerConfig, map[string]edits{allBrokers: change}); err != nil {
@@ -114,7 +114,7 @@ func (c Cluster) writeLock(ctx context.Context, ownLock string, expiredLocks []s
 		}
 		conflictErr = checkLocks(locks, ownLock)
 		if conflictErr == nil && !slices.Contains(locks, ownLock) {
-			return errNotApplied // this broker does not show the new lock yet
+			return errNotApplied
 		}
 		return nil
 	})

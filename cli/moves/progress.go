@@ -10,13 +10,13 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// Progress says how far the running moves are. A move is the reassignment of one partition to the brokers in Move.To.
+// Progress says how far the running moves are.
 type Progress struct {
 	Moves     []RunningMove `json:"moves"`
 	BytesLeft int64         `json:"bytesLeft"`
 	// WaitingFor has the brokers that moves need, and that do not run.
 	WaitingFor []int32 `json:"waitingFor"`
-	// NoRoom has the brokers that have less free space than they still have to copy.
+	// NoRoom has the brokers that have less free space than they still have to fetch.
 	NoRoom []int32 `json:"noRoom"`
 }
 
@@ -29,7 +29,7 @@ type RunningMove struct {
 // Progress returns the moves that run now.
 func (c Cluster) Progress(ctx context.Context) (Progress, error) {
 	running, err := c.RunningMoves(ctx)
-	noMoves := progressOf(nil, nil) // an empty report
+	noMoves := progressOf(nil, nil)
 	if err != nil {
 		return noMoves, err
 	}
@@ -47,11 +47,11 @@ func (c Cluster) Progress(ctx context.Context) (Progress, error) {
 // s may be nil if no move runs.
 func progressOf(s *State, running []plan.Move) Progress {
 	all := Progress{Moves: []RunningMove{}, WaitingFor: []int32{}, NoRoom: []int32{}} // JSON prints [], and not null
-	lacks := map[*Broker]int64{}                                                      // the bytes that each broker still has to copy
+	lacks := map[*Broker]int64{}                                                      // the bytes that each broker still has to fetch
 	for _, m := range running {
 		r := RunningMove{Move: m}
 		if p := s.partition(m.ID); p != nil {
-			r.Bytes = p.Bytes * int64(len(m.Added()))       // the total to copy: the partition's size for each new replica
+			r.Bytes = p.Bytes * int64(len(m.Added()))       // the total to fetch: the partition's size for each new replica
 			for _, id := range lists.Without(m.To, p.ISR) { // the target replicas that are not in sync, whether new or not
 				if b := s.Broker(id); b != nil {
 					copied, _ := b.size(m.ID)
@@ -62,7 +62,7 @@ func progressOf(s *State, running []plan.Move) Progress {
 				}
 			}
 			needed := m.To    // the brokers that must run for the move to end
-			if p.Leader < 0 { // nothing is copied until a member of the ISR returns and leads
+			if p.Leader < 0 { // nothing is replicated until a member of the ISR returns and leads
 				needed = slices.Concat(m.To, p.ISR)
 			}
 			for _, id := range needed {

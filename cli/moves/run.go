@@ -13,10 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
 
-// A move is the reassignment of one partition from the replicas From to the replicas To. The throttle limits the rate at which
-// the new replicas copy. Cluster.retry repeats a step until it succeeds, the timeout passes, or a broker refuses it for good.
-// The function refused reports whether an error is such a refusal.
-
 // Start sets the throttle, unless rate is 0, and gives all moves to the controller, which finishes them even if this program
 // exits. If the controller refuses a move, Start cancels the others and removes the throttle. It fails if the partitions
 // have moved since the plan was made. Once it has begun to make changes it ignores the end of ctx, so that it leaves no partial plan.
@@ -95,7 +91,7 @@ func (c Cluster) checkCurrent(ctx context.Context, moves []plan.Move) error {
 
 // throttleAndAssign makes the changes of Start, and tries to undo them after an error.
 func (c Cluster) throttleAndAssign(ctx context.Context, moves []plan.Move, rate int64) error {
-	// A move that adds no replica has nothing to copy. It ends at once and cannot be cancelled, so such moves come last.
+	// A move that adds no replica has nothing to replicate. It ends at once and cannot be cancelled, so such moves come last.
 	var copies, others []plan.Move
 	for _, m := range moves {
 		if len(m.Added()) > 0 {

@@ -4,7 +4,7 @@ import (
 	"time"
 )
 
-// Speed estimates the rate of the copy from measurements of the bytes that are left.
+// Speed estimates the rate of replication from measurements of the bytes that are left.
 type Speed struct{ samples []sample }
 
 type sample struct {
@@ -12,7 +12,7 @@ type sample struct {
 	left int64
 }
 
-// speedWindow is the time over which a Speed is measured. It is long, because throttled copies come in bursts.
+// speedWindow is the time over which a Speed is measured. It is long, because throttled replication comes in bursts.
 const speedWindow = time.Minute
 
 // Add takes a measurement. It returns the bytes per second and the time left, or zeros if the moves have not advanced.

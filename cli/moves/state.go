@@ -84,7 +84,6 @@ func (s *State) ForPlan() (plan.Cluster, error) {
 	return c, nil
 }
 
-// ids returns the ids of the running brokers.
 func (s *State) ids() []int32 {
 	var all []int32
 	for _, b := range s.Brokers {

@@ -121,7 +121,7 @@ func (c Cluster) readSizes(ctx context.Context, b *Broker, names map[string]stri
 		for _, t := range d.Topics {
 			name := cmp.Or(names[t.Topic], t.Topic)
 			for _, p := range t.Partitions {
-				if !p.IsFuture { // a future log is the unfinished copy of a replica that moves to another directory
+				if !p.IsFuture {
 					logs = append(logs, Log{plan.ID{Topic: name, Partition: p.Partition}, p.Size})
 				}
 			}

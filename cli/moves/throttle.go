@@ -10,16 +10,13 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// This file sets the replication throttle of moves (partition reassignments). A throttle consists of a rate on each broker, and a
-// list of throttled replicas ("partition:broker") on each topic. Both exist for two sides: leader and follower.
-//
-// The operator may have set these values too, and gets them back after the moves. So a list keeps the operator's entries. The
+// The operator may have set throttles too, and gets them back after the moves. So a list keeps the operator's entries. The
 // entries of moves follow between two marker entries, which joinList writes and splitList looks for. Any value that must be
 // overwritten is first saved in a note, which is stored in the cluster's configuration.
 
-// Throttle limits the copying for moves to a rate, in bytes per second for each broker. It can be repeated, also with
-// another rate. It saves the values that it replaces before it changes anything. The parameter moves must include every running move
-// of the topics concerned, because Throttle replaces the entries that earlier calls have written for these topics.
+// Throttle limits the replication for moves to a rate, in bytes per second for each broker. It can be repeated, also with another
+// rate. It saves the values that it replaces before it changes anything. The parameter moves must include every running move of the
+// topics concerned, because Throttle replaces the entries that earlier calls have written for these topics.
 func (c Cluster) Throttle(ctx context.Context, moves []plan.Move, rate int64) error {
 	entries := entriesOf(moves)
 	if len(entries) == 0 {
@@ -50,7 +47,7 @@ func (c Cluster) Throttle(ctx context.Context, moves []plan.Move, rate int64) er
 	})
 }
 
-// copyingBrokers returns the brokers that send or receive a copy.
+// copyingBrokers returns the brokers that send or receive records for the moves.
 func copyingBrokers(moves []plan.Move) map[int32]bool {
 	brokers := map[int32]bool{}
 	for _, m := range moves {

@@ -8,8 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
 )
 
-// A topic has two lists of throttled replicas, one for each side of a copy: leader and follower. Moves add entries to these lists,
-// in which the operator may have entries already. Later releases must be able to read the format.
+// Moves add entries to a topic's lists of throttled replicas, in which the operator may have entries already. Later releases must
+// be able to read the format.
 
 // In the list of a topic, the entries of moves stand between these two marks. The marks have the form "partition:broker" of an
 // entry, so that brokers accept them, but name brokers that do not exist.
@@ -54,7 +54,7 @@ type entriesBySide [2][]string
 func entriesOf(moves []plan.Move) map[string]*entriesBySide {
 	all := map[string]*entriesBySide{}
 	for _, m := range moves {
-		if len(m.Added()) == 0 { // the move copies nothing
+		if len(m.Added()) == 0 { // the move replicates nothing
 			continue
 		}
 		if all[m.Topic] == nil {

@@ -8,11 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
-// A throttle consists of a rate on each broker and a list of replicas on each topic, each for leaders and for followers. If a move
-// overwrites a value of the operator, it saves that value in a note, so that any later command can restore it. Later releases must be
-// able to read the format.
+// Later releases must be able to read the format of notes.
 
-// sides are the two ends of a copy.
 var sides = [2]string{"leader", "follower"}
 
 func rateName(side string) string { return side + ".replication.throttled.rate" }
@@ -56,7 +53,6 @@ func (n note) broker() (int32, bool) {
 	return int32(id), n.kind == "broker" && err == nil
 }
 
-// notes are the notes of a cluster.
 type notes []note
 
 // withoutSettingsOf returns the notes that are new: it drops a note if the list stored has a note about the same setting.

@@ -12,9 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
-// This file reads and writes the settings of replication throttles, and the notes. A note saves a value that the operator had set
-// before a move. It is a property in the configuration that all brokers share.
-
 // readReplicaLists returns the lists of throttled replicas of topics.
 func (c Cluster) readReplicaLists(ctx context.Context, topics []string) (map[string]configs, error) {
 	return c.describe(ctx, c.Client, topicConfig, topics, listName(sides[0]), listName(sides[1]))

@@ -10,11 +10,10 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// This file removes the replication throttle of moves: a rate on each broker, and entries in each topic's lists of throttled replicas.
-// The operator's own values come back from two sources:
+// This file removes the throttle of moves. The operator's own values come back from two sources:
 //
 //   - A list usually still has the operator's entries. Those of moves stand between two marker entries, and splitList cuts them out.
-//   - A rate was overwritten, and so was a list that became too long. A "note" in the cluster's configuration has the old value.
+//   - A rate was overwritten, and so was a list that became too long. A note has the old value.
 
 // Unthrottle restores the throttles that the operator had set before the moves. A broker's rate can be changed only while the
 // broker runs, so Unthrottle returns the stopped brokers, which keep the rate of the moves until a later call.

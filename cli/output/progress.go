@@ -74,5 +74,5 @@ func (v *progressView) erase() {
 	}
 	v.timer = nil
 	v.wait = v.first
-	v.screen.Print("") // Print erases the line of progress before it writes its text
+	v.screen.Print("")
 }

@@ -131,7 +131,6 @@ func JSON(out io.Writer, value any) error {
 	if err := encoder.Encode(value); err != nil {
 		return err
 	}
-	// w.Decoded writes the finished JSON, and escapes the characters that w.Printable rejects. If w.Printable is nil, it escapes none.
 	w := recordjson.Writer{Out: bufio.NewWriter(out)}
 	if IsTerminal(out) {
 		w.Printable = func(r rune) bool { return r == '\n' || IsPrintable(r) }

@@ -61,7 +61,7 @@ Times are ` + timetext.TimeHelp + `.
 	}
 	c := connect.AddFlags(consume)
 	c.Properties = custom.Properties
-	consume.ValidArgsFunction = c.CompleteTopics(0) // 0: for any number of arguments
+	consume.ValidArgsFunction = c.CompleteTopics(0)
 	consume.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := f.check(cmd); err != nil {
 			return err

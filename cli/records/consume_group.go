@@ -31,7 +31,7 @@ func consumeGroup(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f c
 		return err
 	}
 	opts := records.ReaderOptions()
-	if f.brokerAssigns() { // the consumer protocol of KIP-848
+	if f.brokerAssigns() {
 		check := func(ctx context.Context, cl connect.Cluster) error {
 			return group.CheckConsumerProtocol(ctx, cl, f.group)
 		}

@@ -22,8 +22,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// consumeQueue runs "consume --queue": it prints records as a member ("worker") of a share group ("queue"). It acknowledges a
-// record only after the whole record is in the output. f.exit is the flag --exit, which ends it when the queue is empty.
+// consumeQueue runs "consume --queue": it prints records as a worker of a queue. It acknowledges a record only after the whole
+// record is in the output. f.exit is the flag --exit, which ends it when the queue is empty.
 func consumeQueue(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f consumeFlags, topics []string, p *printer) error {
 	if err := checkTopics(cmd, c, topics); err != nil {
 		return err

@@ -22,7 +22,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// spanFinder finds out which offsets the flags of "consume" mean. A span is a range of offsets in one partition.
+// spanFinder finds out which offsets the flags of "consume" mean.
 type spanFinder struct {
 	connect.Cluster
 	flags  consumeFlags

@@ -31,7 +31,7 @@ func parseObject(object json.RawMessage, known []string) (jsonObject, error) {
 // eachField calls visit for the fields of a valid JSON object, in their order.
 func eachField(object json.RawMessage, visit func(name string, value json.RawMessage) error) error {
 	decoder := json.NewDecoder(bytes.NewReader(object))
-	if _, err := decoder.Token(); err != nil { // the opening brace
+	if _, err := decoder.Token(); err != nil {
 		return err
 	}
 	for decoder.More() {
@@ -73,7 +73,7 @@ func (o jsonObject) base64(name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if text == nil { // the field is null or missing
+	if text == nil {
 		return nil, nil
 	}
 	decoded, err := base64.StdEncoding.AppendDecode([]byte{}, text) // an empty result is not nil, which would mean null

@@ -76,7 +76,7 @@ func (m *member) offsetsFetched(_ context.Context, offsets map[string]map[int32]
 			for partition, o := range partitions {
 				if tp := (topicPartition{topic, partition}); m.next[tp] == awaitingCommittedOffset {
 					m.next[tp] = o.EpochOffset().Offset
-					if m.next[tp] < 0 { // the group has no committed offset here
+					if m.next[tp] < 0 {
 						m.next[tp] = m.defaultOffset()
 					}
 				}

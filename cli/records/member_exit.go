@@ -9,8 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 )
 
-// This file decides when "gracchus consume --group --exit" has read all that exists.
-
 // Quiet is how long a member of a group waits for further records before --exit ends it. The wait is needed because the group
 // may assign it more partitions. Tests shorten it.
 var Quiet = QuietForUsers

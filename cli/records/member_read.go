@@ -93,7 +93,7 @@ func (tp topicPartition) span(next, end int64) records.Span {
 
 // readToEnds prints the records of spans that have an end.
 func (m *member) readToEnds(readCtx context.Context, spans []records.Span) error {
-	m.setPositions(readCtx, spans, spanStart) // replaces startAtEnd by the real offset
+	m.setPositions(readCtx, spans, spanStart)
 	err := m.reader.Read(readCtx, spans, func(fetched []*kgo.Record) error { return m.print(readCtx, fetched) })
 	if err != nil {
 		return ignoreTimeLimit(readCtx, err)
@@ -104,7 +104,7 @@ func (m *member) readToEnds(readCtx context.Context, spans []records.Span) error
 
 // follow prints the records of endless spans until followCtx ends. readCtx, its parent, ends when the assignment changes.
 func (m *member) follow(readCtx, followCtx context.Context, spans []records.Span) error {
-	m.setPositions(readCtx, spans, spanStart) // replaces startAtEnd by the real offset
+	m.setPositions(readCtx, spans, spanStart)
 	err := m.reader.Read(followCtx, spans, func(fetched []*kgo.Record) error { return m.print(readCtx, fetched) })
 	if err != nil {
 		return ignoreTimeLimit(followCtx, err)

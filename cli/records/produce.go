@@ -26,7 +26,7 @@ type produceFlags struct {
 	format                             string
 	acks, compression                  string
 	verbose                            bool
-	timer                              timerFlags // --delay and --at
+	timer                              timerFlags
 	custom                             CustomProducer
 
 	hasKey, hasPartition, hasDelimiter, hasNull bool // whether each of these flags is given
@@ -79,7 +79,7 @@ topic for -H relay.delay.ms=N.
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveDefault // files
 		}
-		return c.CompleteTopics(1)(cmd, args, begun) // the first argument is one topic
+		return c.CompleteTopics(1)(cmd, args, begun)
 	}
 	produce.RunE = func(cmd *cobra.Command, args []string) error {
 		args, err := parseProduceArgs(cmd, args)
@@ -111,7 +111,6 @@ topic for -H relay.delay.ms=N.
 	return produce
 }
 
-// parse checks the flags, and fills in the fields that are derived from them.
 func (f *produceFlags) parse(cmd *cobra.Command) (err error) {
 	flags := cmd.Flags()
 	f.hasKey = flags.Changed("key")

@@ -31,7 +31,7 @@ func fileRecord(stdin io.Reader, name string, limit int64, f produceFlags) (*kgo
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	f.complete(r) // adds what the flags say for all records
+	f.complete(r)
 	return r, nil
 }
 

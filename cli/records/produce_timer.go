@@ -24,7 +24,7 @@ import (
 )
 
 // timerFlags are --delay and --at of produce. Both add a header to each record, which says when it is due. Only a relay topic
-// obeys that header: its brokers hold the record back until then, and then copy it to the topics that its routes name.
+// obeys that header.
 type timerFlags struct {
 	delay, at string
 

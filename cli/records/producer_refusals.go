@@ -25,7 +25,7 @@ type topicRules struct {
 	maxBatchBytes  int // max.message.bytes
 	maxRecordBytes int // max.decompressed.message.bytes; 0 if the brokers lack it
 	compacted      bool
-	isRelay        bool // the topic is a relay topic, which passes records on
+	isRelay        bool
 	hasMirrorState bool // the topic follows another cluster, or is fenced
 }
 

@@ -19,11 +19,6 @@ import (
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 )
 
-// A "relay topic" has routes, each with a condition and a target topic. The brokers copy a record of the relay topic to the target
-// of each route whose condition the record meets, at once or after a delay. A "half message" is a record that is held until its
-// producer commits it. If no decision comes, the broker asks for one by writing a "check" to the check topic.
-
-// createFlags are the flags of "relay create".
 type createFlags struct {
 	size                                    newtopic.Size
 	routes, configs, checkBackoff           []string
@@ -169,7 +164,6 @@ func (f *createFlags) settings(cmd *cobra.Command) (map[string]string, error) {
 	return configs, nil
 }
 
-// printNext prints commands to try.
 func printNext(out io.Writer, c *connect.Flags, t *relays.Topic) {
 	// The sample record has no key. It goes to the route with the condition #, which matches all records, or else to the
 	// alternate topic.

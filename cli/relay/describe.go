@@ -21,9 +21,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// The brokers copy the records of a relay topic to target topics, as its routes say. A copy can be held back: a "timer" waits
-// for its time, and a "half message" for its producer's decision. A "check" is a record that asks for a missing decision.
-
 func describeCommand(c *connect.Flags) *cobra.Command {
 	const anyNumberOfTopics = 0
 	return cmdline.WithJSON(&cobra.Command{

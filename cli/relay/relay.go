@@ -1,4 +1,4 @@
-// Package relay has the command "relay".
+// Package relay has the command "relay". The top-level package relay defines the words of relay topics.
 package relay
 
 import (

@@ -15,10 +15,6 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 )
 
-// This file has the command "gracchus relay route". The broker copies each record of a relay topic to other topics, the
-// targets. A route names one target, and the condition that a record must meet to be copied there.
-
-// conditionHelp is a part of the help texts.
 const conditionHelp = `A condition is a pattern for the routing key, which is the header relay.key or else the
 record's key. Dots separate words, * matches one word, and # matches any number of words.
 NAME:PATTERN looks at a header. & means "and", and | means "or". Put a route in quotes,

@@ -119,7 +119,7 @@ func waysToBroker(flags *cmdline.Settings, serverFile, address, clientFile strin
 		if port.Off {
 			return ways, nil
 		}
-		if (config.Listener{Host: port.Host}).Everywhere() { // a wildcard address such as 0.0.0.0
+		if (config.Listener{Host: port.Host}).Everywhere() {
 			port.Host = "localhost"
 		}
 		address = port.Address()

@@ -39,7 +39,6 @@ func newSummary(info broker.Info, cfg *config.Broker, program string) summary {
 	return s
 }
 
-// text returns the summary for a terminal.
 func (s summary) text() string {
 	var lines [][2]string
 	for _, address := range s.clients {

@@ -18,11 +18,6 @@ import (
 
 // alterCommand returns "topic alter", which makes one of three changes. The changes of tiered storage and of the replication
 // factor are in other files, and both refuse --partitions. Only the change of the number of partitions is made here.
-//
-// The help mentions two features of Gracchus:
-//   - A relay topic holds records back: a half message until it is committed, and a timer until it is due. Such records are found by
-//     their id, so the topic cannot get more partitions while it has any.
-//   - A plan lists the moves of replicas that a new replication factor needs. Flags such as --execute say how to carry it out.
 func alterCommand(c *connect.Flags) *cobra.Command {
 	var partitions, factor int
 	var planFlags *cluster.PlanFlags // set below, once the command exists
@@ -67,13 +62,11 @@ switched off again, so on a terminal it asks first. Repeat it to change --local-
 // command first shows a plan of the moves.
 var planFlagNames = []string{"execute", "throttle", "no-wait", "ignore-racks", "json"}
 
-// alterPartitions runs "topic alter --partitions".
 func alterPartitions(cmd *cobra.Command, c *connect.Flags, topics []string, partitions int) error {
 	if partitions < 1 {
 		return exit.Usagef("say how many partitions the topic shall have, with --partitions, or how many replicas, " +
 			"with --replication-factor, or add --tiered")
 	}
-	// explain.Each calls the function for each name, and joins the errors.
 	if err := explain.Each(topics, admin.CheckMorePartitions); err != nil { // __remote_log_metadata must not grow
 		return exit.With(exit.Usage, err)
 	}

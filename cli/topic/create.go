@@ -25,7 +25,7 @@ func createCommand(c *connect.Flags) *cobra.Command {
 	var wanted newtopic.Size // the partitions and the replication factor; −1 means the brokers' default
 	var configs []string
 	var ifNotExists bool
-	var tiers tierFlags // --tiered and --local-retention
+	var tiers tierFlags
 	create := &cobra.Command{
 		Use:   "create TOPIC...",
 		Short: "Create topics",
@@ -106,7 +106,7 @@ func (c creation) create(ctx context.Context, names ...string) (kadm.CreateTopic
 		return nil, err
 	}
 	for _, name := range names {
-		r, missingErr := created.On(name, nil) // without a callback, On only looks the name up
+		r, missingErr := created.On(name, nil)
 		r.Topic = name
 		if missingErr != nil {
 			r.Err = missingErr

@@ -43,7 +43,7 @@ func deleteCommand(c *connect.Flags) *cobra.Command {
 				return err
 			}
 			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
-				deleted, err := admin.DeleteTopics(ctx, cl.Client.Client, args, nil) // nil: by name, and not by id
+				deleted, err := admin.DeleteTopics(ctx, cl.Client.Client, args, nil)
 				if err != nil {
 					return err
 				}

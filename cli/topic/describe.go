@@ -47,7 +47,7 @@ type describedPartition struct {
 
 	// EligibleLeaders are outside of the ISR, but have all committed records.
 	EligibleLeaders []int32 `json:"eligibleLeaders,omitempty"`
-	// Wait is set while the partition serves nobody, because its leader may have lost records and waits for other replicas.
+	// Wait is set while the partition waits.
 	Wait   *describedWait  `json:"wait,omitempty"`
 	Tiered *describedTiers `json:"tiered,omitempty"`
 }
@@ -183,7 +183,7 @@ func describeTopics(ctx context.Context, cl connect.Cluster, names []string) ([]
 		return described, errors.Join(errs...)
 	}
 	// Offsets that cannot be read, and configurations that the user may not see, stay empty.
-	waits := admin.WaitsOfTopics(ctx, cl.Client.Client, names...)  // the partitions that serve nobody; see describedPartition.Wait
+	waits := admin.WaitsOfTopics(ctx, cl.Client.Client, names...)
 	logs := waits.ListLogs(ctx, cl.Client.Client, found, known...) // the start and end offsets; it skips the waiting partitions
 	settings, _ := admin.DescribeConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, known)
 	rules := admin.RulesForWarnings(ctx, cl.Client.Client)

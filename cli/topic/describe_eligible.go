@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// addEligibleLeaders adds the eligible leader replicas: those that have left the ISR, but may still be elected without a loss of
-// records (KIP-966). Only under-replicated partitions can have any, so it asks only about their topics.
+// addEligibleLeaders adds the eligible leader replicas (KIP-966). Only under-replicated partitions can have any, so it asks only
+// about their topics.
 func addEligibleLeaders(ctx context.Context, from kmsg.Requestor, topics []Described) {
 	var names []string
 	for _, t := range topics {

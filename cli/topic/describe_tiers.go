@@ -19,12 +19,13 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 )
 
-// describedTiers says where the records of a partition with tiered storage are. A nil field, null in JSON, means unknown.
-// "Copied" means uploaded to remote storage. The fields Behind* describe the segments that are rolled, but not copied yet.
+// describedTiers says where the records of a partition with tiered storage are. A nil field, null in JSON, means unknown. In
+// the names of the fields, "Copied" means uploaded. The fields Behind* describe the segments that are rolled, but not uploaded
+// yet.
 type describedTiers struct {
 	State            string               `json:"state"`
 	LocalStartOffset *int64               `json:"localStartOffset"`
-	CopiedOffset     *int64               `json:"copiedOffset"` // also null if nothing is copied
+	CopiedOffset     *int64               `json:"copiedOffset"` // also null if nothing is uploaded
 	LocalBytes       *int64               `json:"localBytes"`
 	RemoteBytes      *int64               `json:"remoteBytes"`
 	RemoteSegments   *int64               `json:"remoteSegments"`
@@ -94,7 +95,6 @@ func (d *describedTiers) cells(forPeople bool) []any {
 	return []any{d.LocalStartOffset, d.CopiedOffset, size(d.LocalBytes), size(d.RemoteBytes), size(d.BehindBytes), d.State}
 }
 
-// printTiers prints the table of the tiered partitions on a terminal.
 func printTiers(out io.Writer, topics []Described) error {
 	table := output.NewTable(out, "TOPIC", "PARTITION", "LOCAL START", "COPIED TO", "LOCAL", "REMOTE", "BEHIND", "STATE")
 	var retention strings.Builder

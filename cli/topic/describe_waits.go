@@ -5,7 +5,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
-// describedWait says why a partition serves nobody: its leader may have lost records, and waits for other replicas.
+// describedWait says why a partition waits.
 type describedWait struct {
 	replicastatus.Wait
 	Do string `json:"do"` // advice on how to end the wait, or to give up

@@ -17,7 +17,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// electCommand returns the command "gracchus topic elect".
 func electCommand(c *connect.Flags) *cobra.Command {
 	var unclean bool
 	elect := cmdline.WithYes(&cobra.Command{
@@ -62,7 +61,6 @@ unclean.leader.election.enable=true instead.`,
 	return elect
 }
 
-// afterUnclean is the warning after an unclean election.
 const afterUnclean = "records may be lost; gracchus doctor reports the partitions that lack some"
 
 // electLeaders asks the controller for the elections, and prints how many partitions got another leader. It returns an error if
@@ -85,9 +83,9 @@ func electLeaders(ctx context.Context, cmd *cobra.Command, cl connect.Cluster, h
 		}
 	}
 	if how == kadm.ElectLiveReplica {
-		// A partition whose leader may have lost records "waits" for its other replicas, and serves no clients. An unclean
-		// election should end that wait. But if the controller is a Kafka broker, it sees a leader and answers that no election is
-		// needed. So ask the brokers which partitions still wait, and count those that the controller has skipped as failures.
+		// An unclean election should end a partition's wait. But if the controller is a Kafka broker, it sees a leader and answers
+		// that no election is needed. So ask the brokers which partitions still wait, and count those that the controller has
+		// skipped as failures.
 		waits := admin.WaitsOfTopics(ctx, cl.Client.Client, partitions.Topics()...)
 		failed = append(failed, skippedWaits(waits, results)...)
 		if elected > 0 {

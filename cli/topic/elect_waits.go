@@ -16,9 +16,6 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 )
 
-// A partition "waits" if it serves nobody until absent replicas return, because they may have records that the others lack.
-// Its metadata may name a leader all the same. An unclean election ends the wait.
-
 // confirmUnclean asks the user before an unclean election. First it warns of the partitions that wait for absent replicas,
 // because the election gives up the records that only those replicas have. If such a replica returns, it sets its extra records aside.
 func confirmUnclean(cmd *cobra.Command, c *connect.Flags, topics []string) error {

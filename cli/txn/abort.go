@@ -29,7 +29,6 @@ func hasCoordinator(t diagnose.Transaction) bool { return t.Coordinator >= 0 }
 // For a moment after a change of coordinators, no coordinator lists a transactional id, so a live transaction looks hanging.
 var SecondLook = time.Second
 
-// abortFlags has the arguments and flags of "txn abort".
 type abortFlags struct {
 	selection      // the transactional ids and --producer-id
 	hanging, force bool

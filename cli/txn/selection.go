@@ -26,7 +26,7 @@ func (s *selection) addFlags(cmd *cobra.Command, c *connect.Flags) {
 	cmd.Flags().Int64SliceVar(&s.producers, "producer-id", nil, "the transaction of the producer with this `id`; may be repeated")
 	const anyNumberOfArgs = 0
 	cmd.ValidArgsFunction = c.Complete(anyNumberOfArgs, func(ctx context.Context, cl connect.Cluster) ([]string, error) {
-		listed, err := cl.Admin.ListTransactions(ctx, nil, nil) // no filters
+		listed, err := cl.Admin.ListTransactions(ctx, nil, nil)
 		return listed.TransactionalIDs(), err
 	})
 }

@@ -37,7 +37,6 @@ type userStore interface {
 	Review(ctx context.Context, change admin.PasswordChange) []string
 }
 
-// userFlags say where the users are.
 type userFlags struct {
 	connection *connect.Flags
 	overrides  []string         // the values of --override, which change settings of the server.properties

@@ -21,6 +21,6 @@
 // A log is missing if the restored state names a broker as a replica, but that broker lacks the log.
 //
 // "gracchus restore --from-logs" rebuilds topics from stray logs (package backup), and makes up an id if the logs have none.
-// [Confirm] and [Discard] record the operator's decisions.
-// A cluster that was never restored has no review, and the only cost is one read at each start.
+// [Confirm] and [Discard] record the operator's decisions. A cluster that was never restored has no review, and the only
+// cost is one read at each start.
 package review

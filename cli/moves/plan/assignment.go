@@ -7,30 +7,27 @@ import (
 	"strings"
 )
 
-// assignment is the working state of a plan that reassigns partitions. It says which brokers have the replicas after the moves
-// chosen so far. The methods replace and setPreferredLeader change it, and the method plan returns the result. The load of a broker
-// is the sum of the "weights" of its replicas. A weight is the partition's size, or 0 for a tiny partition.
+// assignment is the working state of a plan. It says which brokers have the replicas after the moves chosen so far. The methods
+// replace and setPreferredLeader change it, and the method plan returns the result.
 type assignment struct {
 	cluster    Cluster
 	nodes      []*node // sorted by id
 	byID       map[int32]*node
-	targets    []*node      // the brokers that can get replicas
+	targets    []*node
 	partitions []*partition // the partitions that the plan is about, the largest first
 }
 
-// node is a broker of an assignment.
 type node struct {
 	Broker
-	alive         bool     // false for a broker that has replicas but does not run; only its id is known then
-	isTarget      bool     // it can get replicas
+	alive         bool // false for a broker that has replicas but does not run; only its id is known then
+	isTarget      bool
 	weight        int64    // the sum of the weights of its replicas, including those that the plan is not about
-	incoming      int64    // the bytes that it has to copy
+	incoming      int64    // the bytes that it has to fetch
 	replicas      indexSet // the partitions of which it has a replica, as indexes into assignment.partitions
 	weightedCount int      // the number of its replicas whose weight is not 0
 	leaders       int      // the number of partitions that have it as their preferred leader
 }
 
-// partition is a partition of an assignment.
 type partition struct {
 	*Partition
 	index         int32 // its index in assignment.partitions
@@ -40,7 +37,7 @@ type partition struct {
 	weight   int64
 	before   []*node // its replicas before the plan
 	assigned []*node // its replicas, the preferred leader first
-	pinned   bool    // the plan must not change it, because it has no leader, or a replica on a broker that does not run
+	pinned   bool
 }
 
 // A partition has the weight 0 if it is smaller than the average size divided by smallDivisor.
@@ -216,7 +213,7 @@ func (a *assignment) setPreferredLeader(p *partition, n *node) {
 	p.assigned[0] = n
 }
 
-// bytesFor returns what a broker must copy to have a replica.
+// bytesFor returns what a broker must fetch to have a replica.
 func (p *partition) bytesFor(n *node) int64 {
 	if slices.Contains(p.before, n) {
 		return 0

@@ -5,11 +5,9 @@ import (
 	"slices"
 )
 
-// balanceBytes moves replicas from full brokers to empty ones, until all are near the average or no move helps. Only the targets
-// take part: the brokers that can get replicas.
+// balanceBytes moves replicas from full targets to empty ones, until all are near the average or no move helps.
 //
-// The weight of a replica is its size, or 0 if it is tiny. The weight of a broker (a node) is the sum over its replicas. Each step
-// lowers the sum of the squares of the brokers' weights, which guarantees that the loop ends.
+// Each step lowers the sum of the squares of the brokers' weights, which guarantees that the loop ends.
 func (a *assignment) balanceBytes() {
 	const toleranceDivisor = 20 // a broker within a twentieth of the average weight is balanced
 	if len(a.targets) < 2 {

@@ -5,13 +5,11 @@ import (
 	"slices"
 )
 
-// This file evens out two counts of each broker (a node): its replicas, and its preferred leaderships.
-
 // bounds are the average number of replicas or leaderships per broker, rounded down and up. If the brokers are even, each has
 // low or high of them.
 type bounds struct{ low, high int }
 
-// evenBounds returns the bounds for a count. Only the targets take part: the brokers that can get replicas.
+// evenBounds returns the bounds for a count among the targets.
 func (a *assignment) evenBounds(count func(*node) int) bounds {
 	total := 0
 	for _, n := range a.targets {
@@ -84,7 +82,7 @@ func (a *assignment) smallestFirst(n *node) iter.Seq[int32] {
 }
 
 // balanceLeaders evens out how many partitions each target broker leads. The preferred leader is the first replica in
-// partition.assigned, so this only reorders replicas, which copies nothing.
+// partition.assigned, so this only reorders replicas, which replicates nothing.
 func (a *assignment) balanceLeaders(eligible func(*partition) bool) {
 	partitions := a.leaderCandidates(eligible)
 	even := a.evenBounds(func(n *node) int { return n.leaders })
@@ -111,7 +109,7 @@ func (a *assignment) leaderCandidates(eligible func(*partition) bool) []*partiti
 	var unchanged []*partition
 	changed := make([]*partition, 0, len(a.partitions))
 	for _, p := range a.partitions {
-		if p.pinned || !p.assigned[0].isTarget || !eligible(p) { // pinned: it has no leader, or a replica on a stopped broker
+		if p.pinned || !p.assigned[0].isTarget || !eligible(p) {
 			continue
 		}
 		if p.hasChanged() {

@@ -5,8 +5,7 @@ import (
 	"sort"
 )
 
-// This file chooses the replicas that move from a fuller broker to an emptier one. The weight of a replica is its size, or 0 if it
-// is tiny. The weight of a broker (a node) is the sum over its replicas.
+// This file chooses the replicas that move from a fuller broker to an emptier one.
 //
 // A replica is "barred" from a rack if a move there would spread its partition less evenly over the racks. r.barred counts such
 // replicas for each broker and rack.
@@ -89,7 +88,7 @@ func (r *balanceRound) swap(from, to *node) bool {
 	gap := from.weight - to.weight
 	back := r.swapCandidates(to, from)
 	var large, small *partition
-	best := r.tolerance / 2 // a smaller gain is not worth two copies
+	best := r.tolerance / 2 // a smaller gain is not worth two moves
 	for _, give := range r.swapCandidates(from, to) {
 		for _, take := range back {
 			shifted := give.weight - take.weight

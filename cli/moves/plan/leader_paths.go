@@ -8,11 +8,8 @@ import (
 // leaderPaths evens out preferred leaders where no single change helps. For example, broker A has too many leaderships and C too
 // few, but they share no partition. A then hands a leadership to B, and B hands another to C. To be quick, the search for such a
 // path goes through pairs of brokers, and does not visit each partition.
-//
-// A node is a broker, and its field leaders counts its leaderships. Only the brokers in l.targets are allowed to get more. A
-// partition's replicas are in its field assigned, with the preferred leader first.
 type leaderPaths struct {
-	*assignment // the planned replicas of all partitions
+	*assignment
 	// handovers has, for each broker, the ways in which it can give a leadership away, in a fixed order.
 	handovers map[*node][]*handover
 	byPair    map[[2]*node]*handover
@@ -69,7 +66,7 @@ func (h *handover) first() *partition {
 // reports whether it has found a path.
 func (l *leaderPaths) move() bool {
 	starts := slices.Clone(l.targets)
-	slices.SortStableFunc(starts, func(x, y *node) int { return cmp.Compare(y.leaders, x.leaders) }) // the most leaderships first
+	slices.SortStableFunc(starts, func(x, y *node) int { return cmp.Compare(y.leaders, x.leaders) })
 	for _, start := range starts {
 		if l.deadEnds[start] {
 			continue

@@ -6,12 +6,6 @@ import (
 	"slices"
 )
 
-// This file chooses brokers for the replicas in a plan for reassignments. The type assignment holds the plan so far, and a node
-// is a broker. a.targets are the brokers that can get replicas, and p.assigned has a partition's replicas in the plan.
-//
-// The weight of a partition is its size, or 0 if it is too small to matter. The weight of a node is the sum over its replicas.
-// p.countInRack(rack, except) counts the partition's replicas in a rack, without the one on the broker except.
-
 // preference compares two brokers for a new replica of p. It is negative if x is the better one.
 type preference func(p *partition, x, y *node) int
 
@@ -119,7 +113,7 @@ func (c brokerCandidate) beats(other brokerCandidate, p *partition, better prefe
 // balanceRacks moves replicas that share a rack to racks with fewer replicas of their partition, if there is room.
 func (a *assignment) balanceRacks() {
 	for _, p := range a.partitions {
-		if p.pinned { // it has no leader, or a replica on a broker that is down
+		if p.pinned {
 			continue
 		}
 		for i := len(p.assigned) - 1; i >= 0; i-- { // backwards, so that the preferred leader is the last to move

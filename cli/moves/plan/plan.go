@@ -1,5 +1,9 @@
-// Package plan decides which replicas move to which brokers. It is pure: the same cluster always gives the same
-// plan.
+// Package plan decides which replicas move to which brokers. It is pure: the same cluster always gives the same plan. ¶ The
+// package uses these words: • An [assignment] is the working state of a plan. A node is a broker in it. A partition has its
+// present brokers in the field before, and its planned ones in the field assigned, with the preferred leader first. • The
+// targets are the brokers that are allowed to get replicas. • The weight of a replica is its partition's size, or 0 if that is
+// tiny. The weight of a broker is the sum over its replicas. • A partition is pinned if it has no leader, or a replica on a
+// broker that does not run. The plan must not change it.
 //
 // The package is not a public API: it may change in any release.
 package plan
@@ -52,7 +56,7 @@ type Move struct {
 	ID
 	From  []int32 `json:"from"`
 	To    []int32 `json:"to"`
-	Bytes int64   `json:"bytes"` // the bytes to copy, for all new replicas together
+	Bytes int64   `json:"bytes"` // the bytes to replicate, for all new replicas together
 }
 
 // Added returns the brokers that get a replica.
@@ -100,11 +104,11 @@ func (id UnknownBroker) Error() string { return fmt.Sprintf("there is no broker 
 
 // The exported functions below work alike:
 //
-//  1. newAssignment makes a working copy of the cluster, with all brokers and the chosen partitions. It also checks that the
-//     given broker ids exist. In the copy, a "node" is a broker, and p.assigned has a partition's replicas.
-//  2. setTargets chooses the "targets": the brokers that are allowed to get replicas.
-//  3. Further steps move replicas in the copy. Those that balance take a function that selects the partitions to work on.
-//  4. a.plan returns the difference between the copy and the cluster.
+//   - newAssignment makes the working state, with all brokers and the chosen partitions. It also checks that the given broker
+//     ids exist.
+//   - setTargets chooses the targets.
+//   - Further steps move replicas. Those that balance take a function that selects the partitions to work on.
+//   - a.plan returns the difference between the assignment and the cluster.
 
 // These are the arguments of assignment.plan. They say whether the plan includes partitions that need only an election.
 const (
@@ -147,7 +151,6 @@ func Decommission(c Cluster, ids []int32) (Plan, error) {
 		return Plan{}, err
 	}
 	a.setTargets(func(id int32) bool { return !slices.Contains(ids, id) })
-	// drain empties these brokers. Its last argument says which broker to prefer as the new place of a replica.
 	if err := a.drain(func(n *node) bool { return slices.Contains(ids, n.ID) }, lessLoaded); err != nil {
 		return Plan{}, err
 	}
@@ -195,7 +198,7 @@ func Relocate(c Cluster, chosen func(ID) bool, from, to []int32) (Plan, error) {
 
 // SetReplicationFactor adds replicas to the chosen partitions, or removes some.
 func SetReplicationFactor(c Cluster, chosen func(ID) bool, factor int) (Plan, error) {
-	a, err := newAssignment(c, nil, chosen) // there are no broker ids to check
+	a, err := newAssignment(c, nil, chosen)
 	if err != nil {
 		return Plan{}, err
 	}

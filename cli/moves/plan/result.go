@@ -5,9 +5,6 @@ import (
 	"slices"
 )
 
-// This file turns a finished assignment into a Plan. Each partition has its present brokers in the field before, and its planned
-// brokers in the field assigned. The first broker is the preferred leader.
-
 // plan returns the moves that turn the cluster's present assignment into this one. It fails if partition.check refuses a move.
 // If elections is true, it includes the partitions that only need an election of their preferred leader.
 func (a *assignment) plan(elections bool) (Plan, error) {
@@ -37,7 +34,7 @@ func (a *assignment) plan(elections bool) (Plan, error) {
 }
 
 // needsElection reports whether the preferred leader does not lead, although it is in sync and the plan may give its broker
-// replicas (isTarget). A partition is pinned, and gets no election, if it has no leader or a replica on a stopped broker.
+// replicas (isTarget).
 func (p *partition) needsElection() bool {
 	preferred := p.assigned[0]
 	return !p.pinned && preferred.isTarget && p.presentLeader != preferred.ID && slices.Contains(p.ISR, preferred.ID)
