@@ -18,16 +18,13 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
 
-// This file checks the batches that producers append to a relay topic. The relay later writes a
-// copy of each record to its target topics. Each partition has a worker, which reads its log and writes these copies.
-// A record is "pending" until all its copies are written. A "decision" is a record that commits, rolls back or cancels another one.
+// This file checks the batches that producers append to a relay topic.
 
 const (
 	// maxNamedRecords is how many invalid records a response names at most.
 	maxNamedRecords = 100
-	// copyRoom is an upper bound of the bytes that a copy adds to a record: the broker's headers,
-	// and the header of a batch. Without that room, a record could not reach a target that has the
-	// same max.message.bytes.
+	// copyRoom is an upper bound of the bytes that forwarding adds to a record: the broker's headers, and the header of a
+	// batch. Without that room, a record could not reach a target that has the same max.message.bytes.
 	copyRoom = 700
 	// maxDedupIDs limits the ids that a partition remembers for deduplication. Even when all
 	// pending records add their ids, the total stays below 2³¹, the most that state.Window can hold.
@@ -37,14 +34,14 @@ const (
 // admit is a replica.AppendCheck. It refuses a batch that has an invalid record. It also refuses
 // new records while a limit of pending records, memory or ids is reached.
 func (r *Relay) admit(p *replica.Partition, cfg *config.Topic, b record.Batch) error {
-	if cfg.Relay == nil { // it is not a relay topic
+	if cfg.Relay == nil {
 		return nil
 	}
 	w := r.worker(p.TopicPartition())
 	settings, err := settingsOf(w, cfg)
 	if err != nil && relayconfig.IsHeld(cfg.Relay) {
-		// A topic is "held" after a restore from a backup: it passes nothing on until an operator has decided about it. This one
-		// was restored without its relay settings. Accept the records, which wait for the settings.
+		// The topic is held, because it was restored without its relay settings. Accept the records, which wait for the
+		// settings.
 		return nil
 	}
 	if err != nil {
@@ -85,7 +82,7 @@ func (r *Relay) checkLimits(p *replica.Partition, w *worker, settings *relayconf
 			"The partition remembers %d ids, which is the limit. Wait, or lower %s.", maxDedupIDs, relayconfig.DedupWindowMS)
 	}
 	if err == nil {
-		return nil // no limit is reached
+		return nil
 	}
 	if isRepeated(log, b) {
 		return nil // the log has the batch already, so it adds nothing
@@ -124,7 +121,7 @@ func checkRecords(b record.Batch, settings *relayconfig.Settings, maxMessageByte
 		if err != nil {
 			return 0, err
 		}
-		// A copy of the record must fit into max.message.bytes, with copyRoom added. Either of two sizes can show that it fits:
+		// The forwarded record must fit into max.message.bytes, with copyRoom added. Either of two sizes can show that it fits:
 		// that of the uncompressed record, or that of the whole batch, which may be smaller because it is compressed.
 		if len(b) > limit && size(r) > limit {
 			return 0, fmt.Errorf("record %d leaves less than %d bytes of max.message.bytes for the headers of its copies: %w",

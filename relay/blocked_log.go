@@ -9,10 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
 )
 
-// The broker copies the records of a relay topic to "target" topics. Two targets are special. The "failed topic" gets the copies that
-// other targets refuse. The "check topic" gets the requests to decide about "half messages", which are records that wait for their
-// producer's commit.
-
 const (
 	// blockedAfterMS is how long a queue must be blocked before it is logged. It is longer than an
 	// ordinary change of a target's leader.
@@ -23,9 +19,8 @@ const (
 	lookEveryMS = 500
 )
 
-// blockedLogger writes log lines about the targets of one relay partition. A target's queue of copies
-// is blocked while the attempts to write to the target fail. blockedLogger logs queues that stay
-// blocked, their recovery, and targets that refuse copies.
+// blockedLogger writes log lines about the targets of one relay partition. A target's queue is blocked while the attempts to
+// write to the target fail. blockedLogger logs queues that stay blocked, their recovery, and targets that refuse records.
 type blockedLogger struct {
 	logger    *slog.Logger
 	lookedMS  int64 // when update last checked the queues
@@ -70,9 +65,9 @@ func (b *blockedLogger) update(m *machine.Machine, nowMS int64) {
 	}
 }
 
-// logIfRefused logs that a target is gone or refuses a record, so that the copies go to the failed
-// topic. It ignores the failed topic and the check topic themselves: their copies stay queued, and
-// update logs that. r is the result of an attempt to write copies. s may be nil, and then nothing is logged.
+// logIfRefused logs that a target is gone or refuses a record, so that the records go to the failed topic. It ignores the
+// failed topic and the check topic themselves: their records stay queued, and update logs that. r is the result of an attempt
+// to write a batch. s may be nil, and then nothing is logged.
 func (b *blockedLogger) logIfRefused(r machine.Result, s *relayconfig.Settings, nowMS int64) {
 	if s == nil || r.Target.Topic == s.FailedTopic || r.Target.Topic == s.CheckTopic {
 		return

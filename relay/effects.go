@@ -9,13 +9,12 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
 )
 
-// A relay partition produces copies of its records to other topics, the "targets". Its state machine works in steps, and does no
-// network I/O. Each step returns "effects": for example batches to send, or a new log start offset.
+// The state machine does no network I/O. Each of its steps returns "effects": for example batches to send, or a new log start
+// offset.
 //
 // This file carries out each effect in a goroutine of its own. Only the goroutine of the partition's worker may use the state
 // machine, so an effect returns an applyFunc, which that goroutine calls to pass the result on.
 
-// producerIDBackoff is the pause between two attempts to get a producer id.
 const producerIDBackoff = 100 * time.Millisecond
 
 // startEffects begins the effects of a step.
@@ -36,7 +35,7 @@ func (r *runner) startEffects(ctx context.Context, e *machine.Effects) {
 		r.askingForID = true
 		r.background(ctx, func() applyFunc { return r.getProducerID(ctx) })
 	}
-	if start := e.Trim; start > 0 { // the new log start offset
+	if start := e.Trim; start > 0 {
 		r.background(ctx, func() applyFunc { return r.trim(ctx, start) })
 	}
 }
@@ -83,7 +82,7 @@ func (r *runner) background(ctx context.Context, work func() applyFunc) {
 	})
 }
 
-// getProducerID gets the producer id with which the copies are sent. After a failure it pauses, and the next step asks again.
+// getProducerID gets the producer id with which records are forwarded. After a failure it pauses, and the next step asks again.
 func (r *runner) getProducerID(ctx context.Context) applyFunc {
 	id, err := r.w.relay.cfg.NextProducerID(ctx)
 	if err != nil {

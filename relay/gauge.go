@@ -8,9 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
 )
 
-// A worker runs one partition of a relay topic: it reads the producers' records from the log, and passes them on to other topics.
-// A record is "pending" until that is done. This file makes the workers' numbers available for metrics and reports.
-
 // memory counts the bytes that all workers of a broker use: to keep track of pending records, and to cache their contents.
 type memory struct {
 	pending, cached budget.Memory

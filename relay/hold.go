@@ -8,9 +8,9 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// A worker passes the records of a relay topic's partition on to target topics, as the topic's routes say. After a restore of the
-// cluster's metadata, a relay topic can be "held": its partitions accept records, but pass none on until an operator decides.
-// The reason is that the restored routes may be outdated. Records would then miss their targets and be deleted.
+// After a restore of the cluster's metadata, a relay topic can be "held": its partitions accept records, but pass none on until
+// an operator decides. The reason is that the restored routes may be outdated. Records would then miss their targets and be
+// deleted.
 
 // errHeld is the reason that a held partition reports for its pause.
 var errHeld = errors.New("the topic waits for a decision after a restore, see gracchus restore --pending")
@@ -26,10 +26,10 @@ func (w *worker) awaitRelease(ctx context.Context) error {
 	if !w.held() {
 		return nil
 	}
-	w.gauge.stop(errHeld) // reports now show the partition as paused, with this reason
+	w.gauge.stop(errHeld)
 	w.logger.Warn("the relay partition is paused; it accepts records, and passes none on", "err", errHeld)
 	for {
-		if err := async.Wait(ctx, w.changed); err != nil { // waits for a change of the log or of the settings
+		if err := async.Wait(ctx, w.changed); err != nil {
 			return err
 		}
 		if !w.held() {

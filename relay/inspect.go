@@ -21,8 +21,7 @@ import (
 
 const (
 	// maxTargetReads is how many targets a broker reads at a time. Each read holds a response in memory.
-	maxTargetReads = 8
-	// recordLossBackoff is the pause between two attempts to record a loss.
+	maxTargetReads    = 8
 	recordLossBackoff = time.Second
 )
 
@@ -39,12 +38,12 @@ func (r *Relay) leadershipOf(target protocol.TopicPartition) (l machine.Leadersh
 	return machine.Leadership{TopicID: t.ID, Epoch: p.LeaderEpoch}, true
 }
 
-// inspect finds out which copies a target has.
+// inspect finds out which forwarded records a target has.
 func (r *runner) inspect(ctx context.Context, in machine.Inspection) applyFunc {
 	f := &machine.Finding{Inspection: in}
 	f.Err = r.w.relay.inspect(ctx, f)
 	if errors.Is(f.Err, kerr.TopicAuthorizationFailed) {
-		// Waiting would stop the copies of a cluster that has not given this right, although usually nothing is lost.
+		// Waiting would stop the forwarding in a cluster that has not given this right, although usually nothing is lost.
 		r.w.logger.Warn("cannot check a target for lost copies, so it may lack some or get some twice; "+
 			"give the brokers' user the right READ on it", "target", in.Target.Topic, "target_partition", in.Target.Partition)
 		f.Err = nil
@@ -110,7 +109,7 @@ func findStart(ctx context.Context, reader produce.Reader, f *machine.Finding) (
 	return min(from, since), err
 }
 
-// recordLoss reports copies that cannot be made again. It tries until that succeeds or ctx ends.
+// recordLoss reports lost records that cannot be forwarded again. It tries until that succeeds or ctx ends.
 func (r *runner) recordLoss(ctx context.Context, loss machine.Loss) applyFunc {
 	report := replicastatus.Loss{
 		Kind:      replicastatus.LostRelayCopies,

@@ -11,7 +11,7 @@ import (
 // machine.Log, which documents the methods. The state machine reads the producers' records from the log, and appends
 // control records to it, which store its own state.
 type partitionLog struct {
-	leadership replica.Leadership // its method Log fails once the leadership has ended
+	leadership replica.Leadership
 	// appending is called before control records are appended, with their number. The relay counts the unread records in the log,
 	// and needs this number to keep the control records out of that count.
 	appending func(records int64)

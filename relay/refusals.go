@@ -16,7 +16,7 @@ func (r *refusals) note(nowMS int64) bool {
 	if isRecent(logged, nowMS) {
 		return false
 	}
-	return r.loggedMS.CompareAndSwap(logged, nowMS) // only one of several goroutines wins
+	return r.loggedMS.CompareAndSwap(logged, nowMS)
 }
 
 // recent reports whether there was a refusal in the last minute.

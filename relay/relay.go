@@ -15,9 +15,6 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// The broker passes the records of a relay topic on to other topics, at once or later. A record is "pending" until then.
-// Each relay partition that this broker leads has a worker, a goroutine that does this work in steps.
-
 // Config has the settings and dependencies of a Relay.
 type Config struct {
 	BrokerID          int32
@@ -34,7 +31,7 @@ type Config struct {
 	// StoredPartitions returns the number of partitions that a topic has in ZooKeeper, or 0 if it does
 	// not exist.
 	StoredPartitions func(ctx context.Context, topic string) (int32, error)
-	// RecordLosses stores reports about copies that are lost for good.
+	// RecordLosses stores reports about forwarded records that are lost for good.
 	RecordLosses func(context.Context, []replicastatus.Loss) error
 	Logger       *slog.Logger
 }
@@ -42,11 +39,11 @@ type Config struct {
 // Relay runs the relay partitions that this broker leads. It is safe for concurrent use.
 type Relay struct {
 	cfg         Config
-	sender      *sender       // writes to the target topics
-	memory      memory        // counts the use of MemoryBytes and CacheBytes
-	semaphores  semaphores    // enforce PayloadSlots and LargePayloadSlots
+	sender      *sender
+	memory      memory
+	semaphores  semaphores
 	targetReads chan struct{} // enforces maxTargetReads
-	refusals    refusals      // when records were last refused for lack of memory
+	refusals    refusals
 
 	// mu guards the fields below. It is never held while waiting.
 	mu      sync.RWMutex
@@ -150,8 +147,8 @@ func (r *Relay) worker(tp protocol.TopicPartition) *worker {
 // pressure reports whether the pending records use far too much memory, and whether the cache lacks room for growth more bytes
 // of payloads. If that growth does not fit, it counts a refusal for the metrics.
 func (r *Relay) pressure(growth int64) machine.Pressure {
-	// At MemoryBytes, the broker refuses the records of producers. The usage can still grow, because a worker queues a copy of a
-	// record for each of its targets. At twice MemoryBytes, the workers limit these copies too.
+	// At MemoryBytes, the broker refuses the records of producers. The usage can still grow, because a worker queues a record
+	// once for each of its targets. At twice MemoryBytes, the workers limit these queues too.
 	exceedsTwiceTheLimit := r.memory.pending.Used()/2 > r.cfg.MemoryBytes
 	p := machine.Pressure{Pending: exceedsTwiceTheLimit, Cached: growth > r.memory.cached.Left()}
 	if p.Cached && growth > 0 { // with a growth of 0, the caller only asks, so nothing was refused

@@ -12,8 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
-// This file reports the status and the metrics of relay partitions. A relay topic holds records back, and later passes them on
-// to target topics. Each relay partition that this broker leads has a worker.
+// This file reports the status and the metrics of relay partitions.
 //
 // A status has counts and two lists: the targets to which writes fail, and the records that are due next. The worker publishes
 // the counts in a "gauge", which any goroutine can read. Only the worker's goroutine can build the lists, so Status asks it.
@@ -22,7 +21,6 @@ import (
 // with counts, but without the lists.
 const listsTimeout = time.Second
 
-// report is the status of one relay partition, with its worker.
 type report struct {
 	tp     protocol.TopicPartition
 	w      *worker
@@ -91,12 +89,7 @@ func (r *Relay) Status(ctx context.Context, topic string) []relaystatus.Partitio
 	return partitions
 }
 
-// WriteMetrics writes the metrics of the relay partitions that this broker leads. Their help texts use these terms:
-//   - A half message is a record that is undecided until its producer commits it or rolls it back.
-//   - A check asks the producer for that decision.
-//   - A timer is a record that waits for its due time.
-//   - A ready record can be copied to its targets now.
-//   - The failed topic gets the records that cannot be passed on.
+// WriteMetrics writes the metrics of the relay partitions that this broker leads.
 func (r *Relay) WriteMetrics(w *metrics.Writer) {
 	all := r.reports("")
 	if len(all) == 0 {

@@ -7,8 +7,8 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
 )
 
-// A worker is the goroutine that copies the records of one relay partition to their target topics. It works in short steps, and
-// needs memory for the records of a step. This file bounds that memory for all workers together.
+// A worker works in short steps, and needs memory for the records of a step. This file bounds that memory for all workers
+// together.
 
 // semaphores are two semaphores that limit how many workers hold decompressed or large records at a
 // time. A worker takes a slot when it first needs one in a step, and releases it at the end of the
@@ -25,7 +25,6 @@ type semaphores struct {
 	large   *budget.Slots // needed in addition for more than machine.LargePayload bytes
 }
 
-// newSemaphores returns the semaphores. cfg.PayloadSlots and cfg.LargePayloadSlots are their numbers of slots.
 func newSemaphores(cfg Config) semaphores {
 	return semaphores{anySize: budget.NewSlots(cfg.PayloadSlots), large: budget.NewSlots(cfg.LargePayloadSlots)}
 }
@@ -59,7 +58,6 @@ func (r *reservation) take(slots *budget.Slots, has *bool) error {
 	return nil
 }
 
-// release releases the slots.
 func (r *reservation) release() {
 	if r.hasLarge {
 		r.semaphores.large.Release()

@@ -10,14 +10,9 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
 )
 
-// A relay partition passes its records on: it produces copies of them to other topics, the "targets". A pure state machine
-// decides what to do. Each call of its method Step is a "step". A step reads new records, stores the changes of the state in a
-// control batch in the partition's own log, and returns "effects", such as batches to send. This file has the loop around it.
-
 const (
-	// linger is the minimum time from a small step to the next step. It lets records that arrive one by
-	// one share a read, a control batch and a batch of copies. The first record in an idle
-	// partition does not wait.
+	// linger is the minimum time from a small step to the next step. It lets records that arrive one by one share a read, a
+	// control batch and a batch of forwarded records. The first record in an idle partition does not wait.
 	linger = 2 * time.Millisecond
 	// A step is small if it sends fewer than smallStepBytes, and leaves no work for the next step.
 	smallStepBytes = 32 << 10
@@ -58,11 +53,10 @@ func (r *runner) loop(ctx context.Context) error {
 	defer cancel()
 	r.reservation = reservation{ctx: ctx, semaphores: r.w.relay.semaphores}
 	defer r.reservation.release()
-	// After a restore from a backup, a topic may be "held": it passes nothing on until an operator has decided about it.
 	if err := r.w.awaitRelease(ctx); err != nil {
 		return err
 	}
-	r.w.markLog() // creates a file by which a later restore recognizes the log as a relay's
+	r.w.markLog()
 	if err := r.load(ctx); err != nil {
 		return err
 	}
@@ -101,8 +95,8 @@ func (r *runner) step(ctx context.Context, timer *time.Timer) error {
 	return nil
 }
 
-// noticeViewChange tells the state machine if the cluster's metadata has changed. A target with a new leader may take copies again,
-// or may have lost some.
+// noticeViewChange tells the state machine if the cluster's metadata has changed. A target with a new leader may take records
+// again, or may have lost some.
 func (r *runner) noticeViewChange() {
 	select {
 	case <-r.viewChanged:
@@ -112,7 +106,7 @@ func (r *runner) noticeViewChange() {
 	}
 }
 
-// keepMS returns how long finished records stay for targets that lose their copies.
+// keepMS returns how long finished records stay for targets that lose their forwarded records.
 func (r *runner) keepMS() int64 {
 	log, err := r.w.leadership.Log()
 	if err != nil {
@@ -128,7 +122,6 @@ func (r *runner) publishCounts() {
 	r.reservation.release()
 }
 
-// isSmall reports whether the step with these effects was small; see smallStepBytes.
 func isSmall(e *machine.Effects, nowMS int64) bool {
 	bytes := 0
 	for _, s := range e.Sends {
@@ -170,7 +163,7 @@ func (r *runner) load(ctx context.Context) (err error) {
 		Leadership: r.w.relay.leadershipOf,
 		Skipped:    r.w.skipped,
 		KeepMS:     r.keepMS,
-		Pressure:   r.w.relay.pressure, // reports which memory limits of the broker are exceeded
+		Pressure:   r.w.relay.pressure,
 	}, nowMS())
 	if err != nil {
 		return err
@@ -197,8 +190,8 @@ func (r *runner) wait(ctx context.Context, timer *time.Timer) error {
 	case <-ctx.Done():
 	case <-timer.C:
 	case <-r.viewChanged:
-	case <-r.w.changed: // the log or the settings have changed
-	case response := <-r.w.requests: // somebody asks for the partition's status
+	case <-r.w.changed:
+	case response := <-r.w.requests:
 		response <- relaystatus.Partition{Blocked: r.machine.Blocked(), Next: r.machine.Next()}
 	case apply := <-r.results:
 		if err := apply(nowMS()); err != nil {

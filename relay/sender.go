@@ -14,13 +14,13 @@ import (
 	"github.com/gracchus-mq/gracchus/replica/produce"
 )
 
-// The leader of a relay topic's partition copies its records to "targets", which are partitions of other topics. The relay's
-// state machine requests each write with a machine.Send. This file makes the write, and reports the outcome as a machine.Result.
+// The state machine requests each write to a target with a machine.Send. This file makes the write, and reports the outcome as a
+// machine.Result.
 
 // sendTimeout limits a whole attempt.
 const sendTimeout = 5 * time.Second
 
-// sender produces batches of copies to their targets.
+// sender produces batches of forwarded records to their targets.
 type sender struct {
 	cfg      Config
 	producer produce.Sender

@@ -18,12 +18,10 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// restartBackoff is the pause after an error.
 var restartBackoff = backoff.Policy{First: 100 * time.Millisecond, Max: 30 * time.Second}
 
-// worker passes the records of one partition of a relay topic on to other topics, for as long as this broker leads the partition.
-// A run (see runner) does the real work: it loads the partition's state from the log, and goes on until an error occurs. After an
-// error the worker pauses, and then begins a new run.
+// worker runs one relay partition, for as long as this broker leads it. A run (see runner) does the real work: it loads the
+// partition's state from the log, and goes on until an error occurs. After an error the worker pauses, and then begins a new run.
 type worker struct {
 	relay      *Relay
 	leadership replica.Leadership
@@ -31,12 +29,12 @@ type worker struct {
 
 	ctx    context.Context
 	cancel context.CancelFunc
-	done   chan struct{} // closed when the method serve has returned
+	done   chan struct{}
 
 	changed chan struct{} // signals that the log or the settings have changed
 	// requests brings status queries to the worker's goroutine, which answers on the channel that it receives.
 	requests chan chan<- relaystatus.Partition
-	gauge    gauge                          // publishes the counts of the current run, such as its memory, to other goroutines
+	gauge    gauge
 	settings atomic.Pointer[parsedSettings] // the cache of settingsOf
 	skipped  []machine.SkippedError         // the skipped offsets that runs have needed; only the worker's goroutine uses it
 }
@@ -68,7 +66,7 @@ func newWorker(r *Relay, leadership replica.Leadership) *worker {
 		changed:    make(chan struct{}, 1),
 		requests:   make(chan chan<- relaystatus.Partition),
 	}
-	w.gauge.memory = &r.memory // the gauge adds its counts to the broker's totals
+	w.gauge.memory = &r.memory
 	w.ctx, w.cancel = context.WithCancel(r.ctx)
 	return w
 }

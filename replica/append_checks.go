@@ -20,7 +20,7 @@ func (r *Replicas) AddAppendCheck(check AppendCheck) {
 
 // checkTopicPolicies runs all checks of a client's batch, and returns the first error.
 func (p *Partition) checkTopicPolicies(cfg *config.Topic, b record.Batch, req AppendRequest) error {
-	// Brokers copy the records of a relay topic to other topics. If such a copy could go to a relay topic, it could circle for ever.
+	// If a broker could forward a record to a relay topic, the record could circle for ever.
 	if req.Writer.isBroker() && cfg.Relay != nil {
 		return fmt.Errorf("a relay topic takes no copies from another one: %w", kerr.PolicyViolation)
 	}

@@ -14,9 +14,8 @@ type AppendRequest struct {
 	// Wakeups, if not nil, collects the functions that continue the fetches which waited for the records. The caller runs
 	// them after more urgent work.
 	Wakeups *Wakeups
-	// Oversize lets the batch exceed max.message.bytes. Only brokers set it, for a single record that
-	// another topic has accepted and that has no other place to go. An example is a dead letter: a record that could not be
-	// delivered, and is moved to a topic for such records.
+	// Oversize lets the batch exceed max.message.bytes. Only brokers set it, for a single record that another topic has
+	// accepted and that has no other place to go. An example is a dead letter.
 	Oversize bool
 	// RetryExpected means that the producer will send an earlier batch again. This batch is then
 	// refused if it would be the producer's first batch in the log. Otherwise it would overtake the earlier batch.
@@ -31,8 +30,7 @@ type AppendRequest struct {
 	openSince int64
 }
 
-// WriterKind says which special rules apply to the writer of a batch. Several kinds concern relays. A relay passes the records
-// of a relay topic on to other topics, and "relay copies" are the records that it writes there.
+// WriterKind says which special rules apply to the writer of a batch.
 type WriterKind uint8
 
 const (
@@ -45,9 +43,9 @@ const (
 	AdminClient
 	// KafkaTiering is the producer with which a Kafka broker writes to __remote_log_metadata.
 	KafkaTiering
-	// OtherBroker is another broker of this cluster. It sends relay copies, dead letters or remote log metadata.
+	// OtherBroker is another broker of this cluster. It sends forwarded records, dead letters or remote log metadata.
 	OtherBroker
-	// ThisBroker appends relay copies or dead letters that it has built itself.
+	// ThisBroker appends forwarded records or dead letters that it has built itself.
 	ThisBroker
 	// ThisBrokerTiering appends remote log metadata that this broker has built itself.
 	ThisBrokerTiering

@@ -43,7 +43,8 @@ func leaderRules(tp protocol.TopicPartition, cfg *config.Topic, req AppendReques
 		Full:            cfg.FullValidation,
 		BuiltHere:       req.Writer.isThisBroker(),
 	}
-	// The limit of a compressed record is for producers. A broker copies records that a topic has accepted, and adds headers.
+	// The limit of a compressed record is for producers. A broker passes on records that a topic has accepted, and adds
+	// headers.
 	if !req.Writer.isBroker() {
 		rules.MaxRecordBytes = cfg.MaxRecordBytes
 	}

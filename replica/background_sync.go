@@ -1,15 +1,15 @@
 package replica
 
-// When a replica moves to another log directory, its log is copied, and the copy must be on the disk before it is used.
-// A single fsync at the end would take long, and delay other writes to that disk. The copy is therefore synced in steps.
+// When a replica moves to another log directory, its future log must be on the disk before it is used. A single fsync at the
+// end would take long, and delay other writes to that disk. The future log is therefore synced in steps.
 
 // syncStep is the number of copied bytes after which a sync begins. About twice as many bytes are unsynced at most: one
 // step that is being synced, and one that is being copied.
 const syncStep = 32 << 20
 
-// backgroundSync lets the disk write one part of a copy while the next part is copied. One goroutine uses it.
+// backgroundSync lets the disk write one part of a future log while the next part is copied. One goroutine uses it.
 type backgroundSync struct {
-	sync    func() error // syncs the files of the copy
+	sync    func() error // syncs the files of the future log
 	bytes   int          // copied since the last sync began
 	running chan error   // gets the result of the last sync; nil if wait has taken it, or if there was no sync
 }

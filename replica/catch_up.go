@@ -7,28 +7,28 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 )
 
-// A follower that is far behind has a backlog to copy. The fetcher copies it with pauses, so that it does not slow down producers.
+// A follower that is far behind has a backlog. The fetcher replicates it with pauses, so that it does not slow down producers.
 // During a pause, it leaves such partitions out of its fetch session, and keeps fetching those that are in sync.
 //
 // This file decides which partitions are paced, and which of them have their turn. catch_up_pauses.go times the pauses.
 
-// maxActiveBacklogs is how many partitions with a backlog a fetcher copies at a time. With more, it would cost too
-// much to remove them from the session for each pause.
+// maxActiveBacklogs is how many partitions with a backlog a fetcher replicates at a time. With more, it would cost too much to
+// remove them from the session for each pause.
 const maxActiveBacklogs = 128
 
-// backlogs has the partitions of a fetcher that copy a backlog, until they have caught up. Up to maxActiveBacklogs of them
-// are "active", that is, being fetched. The rest are queued. The active partitions share one pause.
+// backlogs has the partitions of a fetcher that have a backlog, until they have caught up. Up to maxActiveBacklogs of them are
+// "active", that is, being fetched. The rest are queued. The active partitions share one pause.
 //
 // A partition that a reassignment adds to this broker always starts in backlogs. Any other partition is added only if it is
 // behind while producers write to partitions with the same leader and log directory, the "competing" producers.
 //
-// fetchedPartition.catchingUp is true while a partition is in backlogs. All other partitions copy at full speed.
+// fetchedPartition.catchingUp is true while a partition is in backlogs. All other partitions replicate at full speed.
 type backlogs struct {
 	queued []*fetchedPartition            // may include partitions that have left the fetcher, or wait for a retry
 	active map[*fetchedPartition]struct{} // all of them are in the session, except during a pause
 
 	pacer          pacing.Pacer // adds up the work since the last pause, and computes the next pause from it
-	chunksPerPause int          // how many chunks of about 1 MiB are copied between two pauses
+	chunksPerPause int          // how many chunks of about 1 MiB are fetched between two pauses
 	skippedPause   bool         // the leader's log grows so fast that the last pause was left out
 	pausedUntil    time.Time    // zero without a pause
 
@@ -55,13 +55,13 @@ func (f *fetcher) maybeBeginCatchUp(fp *fetchedPartition, bytes int, lagBefore i
 	case lagAfter == 0 && lagBefore == 0:
 		// The partition was and is in sync. So the bytes are new records, which shows that producers are active.
 		f.backlogs.competingProducers.Note()
-		fp.partition.shared.noteProducer(fp.partition) // notes the same for the whole broker
+		fp.partition.shared.noteProducer(fp.partition)
 		f.backlogs.lastResponse.inSyncBytes += bytes
 	case lagAfter > 0 && f.backlogs.competingProducers.Active():
-		// The partition has a backlog, and copying it at full speed would slow down the producers. Move it to backlogs.
+		// The partition has a backlog, and replicating it at full speed would slow down the producers. Move it to backlogs.
 		fp.catchingUp = true
-		f.leaveOut(fp)   // it returns to the session when it becomes active
-		f.addOrQueue(fp) // queues it, because it is catching up
+		f.leaveOut(fp) // it returns to the session when it becomes active
+		f.addOrQueue(fp)
 	}
 }
 
@@ -117,7 +117,7 @@ func (f *fetcher) rotateBacklogs() {
 		return
 	}
 	for fp := range f.backlogs.active {
-		f.leaveOut(fp)   // removes it from the session and from the active partitions
-		f.addOrQueue(fp) // queues it again
+		f.leaveOut(fp) // removes it from the session and from the active partitions
+		f.addOrQueue(fp)
 	}
 }

@@ -8,11 +8,11 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 )
 
-// A fetcher copies backlogs in chunks of about 1 MiB, and pauses after a few chunks, so that it does not slow down producers. It
-// copies a limited number of such partitions at a time, the active ones. The others are queued.
+// A fetcher replicates backlogs in chunks of about 1 MiB, and pauses after a few chunks, so that it does not slow down producers. It
+// fetches a limited number of such partitions at a time, the active ones. The others are queued.
 //
-// If the leader's log grows so fast that a copy with pauses might never catch up, the fetcher skips the pause (skippedPause). It then
-// copies at full speed, with responses of full size, until the growth slows down.
+// If the leader's log grows so fast that a follower with pauses might never catch up, the fetcher skips the pause (skippedPause). It
+// then replicates at full speed, with responses of full size, until the growth slows down.
 //
 // The fetcher calls resumeCatchUp and limitForCatchUp before each request, and pauseCatchUp after each response. If an operator
 // has throttled the followers, the throttle alone sets the speed, and there are no pauses.
@@ -32,12 +32,12 @@ func (f *fetcher) resumeCatchUp(now time.Time) {
 	f.activateBacklogs()
 }
 
-// queuedMaxWaitMS is how long the leader may wait for records while partitions are queued. It is short, because the
-// active partitions may have nothing to copy.
+// queuedMaxWaitMS is how long the leader may wait for records while partitions are queued. It is short, because the active
+// partitions may have nothing to fetch.
 const queuedMaxWaitMS = 5
 
-// limitForCatchUp lets a request wait no longer than the pause lasts, and bounds the bytes that are copied
-// before the next pause. It also resets the counts of the last response.
+// limitForCatchUp lets a request wait no longer than the pause lasts, and bounds the bytes that are fetched before the next
+// pause. It also resets the counts of the last response.
 func (f *fetcher) limitForCatchUp(req *kmsg.FetchRequest, now time.Time) {
 	b := &f.backlogs
 	inSyncBytes := b.lastResponse.inSyncBytes
@@ -58,7 +58,7 @@ func (f *fetcher) limitForCatchUp(req *kmsg.FetchRequest, now time.Time) {
 }
 
 // responseSize returns how many bytes of backlogs a response may have: one chunk while competing producers are active, and otherwise
-// all chunks up to the next pause. Producers compete if their partitions have the same leader and log directory.
+// all chunks up to the next pause.
 func (b *backlogs) responseSize() int64 {
 	if b.competingProducers.Active() {
 		return int64(b.chunkSize())
@@ -77,10 +77,10 @@ func (b *backlogs) chunkSize() int32 {
 
 // minQuietCopyTime makes pauses rarer while the broker is "quiet": none of its partitions has producers. A chunk then ends only when
 // it has both reached its size and taken this long. Each pause can last 2 ms longer than planned, so with very frequent pauses the
-// copy would spend most of its time waiting. It still needs some pauses, because the leader may have clients.
+// fetcher would spend most of its time waiting. It still needs some pauses, because the leader may have clients.
 const minQuietCopyTime = 8 * time.Millisecond
 
-// pauseCatchUp begins a pause if enough has been copied since the last one. sentAt is when the last request was sent.
+// pauseCatchUp begins a pause if enough has been fetched since the last one. sentAt is when the last request was sent.
 func (f *fetcher) pauseCatchUp(sentAt time.Time) {
 	b := &f.backlogs
 	if !b.lastResponse.hadBacklogRecords {

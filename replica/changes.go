@@ -136,7 +136,6 @@ func (r *changeRun) end(i int) (change runningChange, awaited bool) {
 	return change, awaited
 }
 
-// finish stores the result of a change.
 func (r *changeRun) finish(i int, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

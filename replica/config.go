@@ -35,7 +35,7 @@ type Config struct {
 	Replication config.Replication
 	Sizes       Sizes     // the limits that depend on the host's cores and memory
 	Throttles   Throttles // optional
-	// MoveRate limits the copying between log directories. Optional.
+	// MoveRate limits the moves of logs between log directories. Optional.
 	MoveRate *quota.Replication
 	// Producers is told when producers write to a partition that this broker leads or follows in sync.
 	// Background work then gives way to them. Optional.

@@ -14,8 +14,7 @@ import (
 // metadata, which some clients do only every few seconds. ConsumerEpoch and AwaitEpoch avoid such errors where that is safe.
 // A fetch with an outdated epoch must still fail, but checkConsumer marks its error, so that the client can recover sooner.
 //
-// A role is this broker's state in a partition, as leader or follower in one leader epoch. It also has the broker's "tenure":
-// the epochs in which the broker has led the partition most recently.
+// A role also has the broker's "tenure": the epochs in which the broker has led the partition most recently.
 
 // ErrEpochEnded is wrapped together with kerr.FencedLeaderEpoch if this broker was the leader in the consumer's epoch.
 var ErrEpochEnded = errors.New("the leadership of that epoch has ended")
@@ -78,7 +77,7 @@ func (p *Partition) AwaitEpoch(ctx context.Context, epoch int32) {
 // roleWatcher gets a signal when a partition may have a new role.
 type roleWatcher chan struct{}
 
-// Changed implements Watcher. Other watchers return a function that continues a waiting fetch. This one has no fetch.
+// Changed implements Watcher.
 func (w roleWatcher) Changed(uint32, bool) func() {
 	async.Signal(w)
 	return nil

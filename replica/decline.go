@@ -123,7 +123,7 @@ func (e *elections) askForRolesOnceSettled(p *Partition, epoch int32) {
 // removeSettled removes a partition from e.offlineEpochs once its declined election is "settled": the controller has done all that it
 // can about it. removeSettled then sets mustAskForRoles, so that the replica gets a role again.
 //
-// view is this broker's copy of the cluster's metadata. It must have a leader epoch above the declined one. An older view can still
+// view is this broker's cache of the cluster's metadata. It must have a leader epoch above the declined one. An older view can still
 // name the previous leader, and this broker would then ask before the controller has decided.
 func (e *elections) removeSettled(view *cluster.Snapshot) {
 	e.mu.Lock()

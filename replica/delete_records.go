@@ -28,7 +28,7 @@ func (r *Replicas) SaveLogStarts(partitions []protocol.TopicPartition) []error {
 //
 // DeleteRecords fails if this broker does not lead the partition, or if its disk fails or hangs. Other errors wrap one of these:
 //   - kerr.InvalidTopicException for an internal topic;
-//   - kerr.PolicyViolation if cleanup.policy does not include delete, for a relay topic, and for a mirror's copy of a topic;
+//   - kerr.PolicyViolation if cleanup.policy does not include delete, for a relay topic, and for a mirror's copy;
 //   - kerr.OffsetOutOfRange if the offset is above the high watermark.
 func (p *Partition) DeleteRecords(offset int64) (target, lowWatermark int64, err error) {
 	if p.internal {
@@ -60,11 +60,11 @@ func (p *Partition) advanceLogStart(offset int64, ledSince int32) (target, lowWa
 	p.roleState.logMu.RLock() // the role must not change while the log start offset moves
 	defer p.roleState.logMu.RUnlock()
 	r := p.roleState.Load()
-	if err := r.checkLeader(p.tp, NoEpoch); err != nil { // NoEpoch: any leader epoch will do
+	if err := r.checkLeader(p.tp, NoEpoch); err != nil {
 		return -1, -1, err
 	}
 	fromClient := ledSince == NoEpoch
-	// Clients must not delete records of a topic that a mirror copies from another cluster.
+	// Clients must not delete records of a mirror's copy.
 	if fromClient {
 		if err := p.roleState.checkMirrorAllowsDeletion(r.log); err != nil {
 			return -1, -1, err

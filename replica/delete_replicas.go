@@ -74,7 +74,7 @@ func (r *Roles) deleteInAllDirs(deletions []*deletion, errs []error) {
 			if err := errors.Join(outcomes[i]...); err != nil {
 				r.logger.Warn("partitions could not be deleted after their disk had responded again", "dir", deletions[i].dir, "err", err)
 			}
-			r.askForRoles() // asks the controller to repeat its requests
+			r.askForRoles()
 		},
 	}
 	timeoutErrs := work.run()

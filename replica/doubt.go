@@ -10,9 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// doubts says which logs are in doubt. A log is in doubt if it may lack records that this broker has acknowledged, for
-// example after a power failure. The doubt ends when the replica leads (elections.go), or has caught up with a
-// leader (doubt_check.go).
+// doubts says which logs are in doubt. The doubt ends when the replica leads (elections.go), or has caught up with a leader
+// (doubt_check.go).
 type doubts struct {
 	store *storage.Store
 }

@@ -10,13 +10,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
-// A log is in doubt if it may have lost records, for example in a power failure (doubt.go). This file ends the doubt about a
-// follower's log once the log is complete again. That needs two things: the log does not diverge from the leader's, and it
-// reaches an end offset that the leader has reported after the loss. The follower asks for that offset in a separate request,
-// because fetch responses do not mention idle partitions, and their high watermark may be old.
-//
-// A fetcher fetches partitions from one leader. A partition's "role" is the local replica's state under this leader, with its log
-// and the leader epoch. A new leader epoch brings a new role.
+// This file ends the doubt about a follower's log once the log is complete again. That needs two things: the log does not diverge
+// from the leader's, and it reaches an end offset that the leader has reported after the loss. The follower asks for that offset
+// in a separate request, because fetch responses do not mention idle partitions, and their high watermark may be old.
 
 // doubtCheckInterval is the shortest time between two requests for the end of a leader's log.
 const doubtCheckInterval = time.Second

@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This broker was elected for partitions whose logs are in doubt: they may have lost records. It has asked the other replicas
-// where their logs end. This file passes the answers to election.Choose, and acts on its decision.
+// This broker was elected for partitions whose logs are in doubt. It has asked the other replicas where their logs end. This
+// file passes the answers to election.Choose, and acts on its decision.
 
 // decide returns the partitions that this broker can lead, those that must go on waiting, and those that have a better
 // leader. responses says where the logs of the other replicas end.
@@ -71,7 +71,7 @@ func (e *elections) collectFacts(p *Partition, r *role, view *cluster.Snapshot, 
 		// The metadata does not show this election. Without it, the ELR is empty, and every registered replica counts as online.
 		metadata = &cluster.Partition{}
 	}
-	facts.State.ELR = metadata.ELR // the eligible leader replicas (KIP-966)
+	facts.State.ELR = metadata.ELR
 	for id, response := range responses {
 		if response.Err == nil {
 			facts.Logs[id] = response.Log
@@ -101,7 +101,7 @@ func (e *elections) warnIfReplicasAbsent(p *Partition, d election.Decision) {
 // It reports whether the role has changed. Several goroutines may call it for different partitions.
 func (e *elections) becomeLeader(a acceptance) bool {
 	p, elected := a.partition, a.role
-	defer e.events.deliver() // notifies the subscribers of role changes, after changeMu is released
+	defer e.events.deliver()
 	p.roleState.changeMu.Lock()
 	defer p.roleState.changeMu.Unlock()
 	next, err := p.setRole(func(current *role) (*role, error) {

@@ -46,7 +46,7 @@ func (e *elections) trackWait(p *Partition, facts election.Partition, d election
 		Topic:     p.tp.Topic,
 		Partition: p.tp.Partition,
 		Leader:    e.shared.broker,
-		Doubt:     facts.Logs[e.shared.broker].Doubt.String(), // why this broker's log may lack records
+		Doubt:     facts.Logs[e.shared.broker].Doubt.String(),
 		For:       d.Absent,
 		Since:     time.Now(),
 	}

@@ -34,9 +34,9 @@ import (
 // One goroutine, the method run, asks and decides in "rounds". mu guards the maps; no other lock is taken while it is held. A
 // broker that has no connections to other brokers (Config.Peers) has a nil *elections.
 type elections struct {
-	shared            *shared // what all partitions share, such as this broker's id and its view of the cluster
-	table             *table  // the partitions on this broker
-	events            *events // notifies the subscribers of role changes
+	shared            *shared
+	table             *table
+	events            *events
 	peers             Peers
 	askForRoles       func()        // asks the controller to send all roles of this broker again
 	waitLimit         time.Duration // gracchus.leader.election.wait.ms
@@ -141,12 +141,12 @@ func (e *elections) round(ctx context.Context) time.Duration {
 		return 0
 	}
 	view := e.shared.view.Snapshot()
-	e.removeSettled(view) // forgets the declined elections to which the controller has reacted
+	e.removeSettled(view)
 	accepted, waiting, successions := e.decide(pending, view, responses)
 	e.leadAll(ctx, accepted)
 	successions = e.informSuccessors(ctx, successions)
-	e.proposeSuccessors(ctx, successions)    // and declines the elections whose proposal is accepted
-	e.waits.replace(waiting, e.shared.alive) // for reports and the log
+	e.proposeSuccessors(ctx, successions) // and declines the elections whose proposal is accepted
+	e.waits.replace(waiting, e.shared.alive)
 	if e.mustAskForRoles {
 		e.mustAskForRoles = false
 		e.askForRoles()

@@ -47,7 +47,7 @@ func (f *fetcher) resetOffset(ctx context.Context, fp *fetchedPartition) error {
 		"partition", fp.partition.tp.String(), "end", fp.sentPosition.offset, "leaderStart", start, "leaderEnd", end)
 	err = fp.partition.copier.applyOffsetReset(fp.role, start, end)
 	f.handleResult(fp, fp.checkProgress(err))
-	f.watchDoubt(fp) // if the log may have lost records, its comparison with the leader's log starts over
+	f.watchDoubt(fp) // the comparison of a log in doubt with the leader's log starts over
 	return nil
 }
 

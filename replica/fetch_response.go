@@ -14,11 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// This file applies the leader's fetch responses to a follower's logs. Two kinds of partitions need extra bookkeeping:
-//
-//   - A log is "in doubt" if it may have lost records. The doubt ends once it matches the leader's log, and has caught up.
-//   - A partition is "catching up" if it lags, and is copied with pauses so that it does not slow down producers. f.backlogs computes
-//     the pauses from the copied bytes.
+// This file applies the leader's fetch responses to a follower's logs.
 
 // apply applies f.response to each partition. Afterwards it does the work that the partitions have queued: it syncs logs
 // (f.unsynced), saves log start offsets (f.startMoved), resets logs (f.outOfRange), and objects to truncations (f.objections). A sync
@@ -77,7 +73,7 @@ func (f *fetcher) applyData(fp *fetchedPartition, resp *kmsg.FetchResponseTopicP
 		return
 	}
 	fp.isOverruled = false
-	lagBefore := fp.partition.copier.lag.Load() // how many committed records the log lacked before this response
+	lagBefore := fp.partition.copier.lag.Load()
 	if record.AnyWantsSync(resp.RecordBatches, fp.partition.internal) {
 		fp.wantsSync = true
 	}

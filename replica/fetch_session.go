@@ -47,8 +47,8 @@ type topicKey struct {
 	topic string // only without an id
 }
 
-// fetchedPartition is a partition that a fetcher copies from its leader. It is valid for one "role" of the replica, that is, for
-// one leader and leader epoch. When the role changes, the fetchedPartition is removed and a new one is added.
+// fetchedPartition is a partition that a fetcher replicates from its leader. It is valid for one role of the replica. When the
+// role changes, the fetchedPartition is removed and a new one is added.
 type fetchedPartition struct {
 	partition     *Partition
 	role          *role
@@ -57,7 +57,7 @@ type fetchedPartition struct {
 	sentPosition  position      // the offsets and epochs that were last sent to the leader, if inSession
 	inSession     bool          // the partition is in the leader's session
 	inNextRequest bool          // the next request must name the partition
-	catchingUp    bool          // it copies a backlog, as after a reassignment, and the fetcher limits its speed (catch_up.go)
+	catchingUp    bool          // it replicates a backlog, as after a reassignment, and the fetcher limits its speed (catch_up.go)
 	wantsSync     bool          // the log has an unsynced batch with the mark record.SyncSequence
 	isOverruled   bool          // the leader has overruled an objection, and has accepted no fetch since (objection_follower.go)
 	failures      int           // consecutive failures
@@ -80,7 +80,6 @@ func (s *fetchSession) add(fp *fetchedPartition) {
 	}
 }
 
-// remove removes a partition from the session.
 func (s *fetchSession) remove(fp *fetchedPartition) {
 	if fp.inNextRequest {
 		fp.inNextRequest = false

@@ -16,17 +16,16 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// fetcher copies partitions from one leader to one log directory. It has one connection, one
-// fetch session and one request under way. The next request tells the leader what has arrived,
-// which advances the leader's high watermark. So the fetcher sends it as soon as the last
-// response is in the logs.
+// fetcher replicates partitions from one leader to one log directory. It has one connection, one fetch session and one request
+// under way. The next request tells the leader what has arrived, which advances the leader's high watermark. So the fetcher
+// sends it as soon as the last response is in the logs.
 //
 // Only the goroutine that executes the method run uses the fields, except where a comment says otherwise.
 type fetcher struct {
-	pool      *fetcherPool  // what all fetchers of the broker share; safe for concurrent use
-	group     *fetcherGroup // the fetchers that have the same leader and log directory
-	fetcherID               // the leader, and this fetcher's number
-	logger    *slog.Logger
+	pool  *fetcherPool  // what all fetchers of the broker share; safe for concurrent use
+	group *fetcherGroup // the fetchers that have the same leader and log directory
+	fetcherID
+	logger *slog.Logger
 
 	// Other goroutines add and remove partitions through changes. The loop applies them between two requests.
 	changesMu sync.Mutex // guards changes and cancel
@@ -46,7 +45,6 @@ type fetcher struct {
 	requests      metrics.Counter
 	rate          metrics.Rate // requests per second
 
-	// The partitions.
 	partitions     map[*Partition]*fetchedPartition
 	byTarget       map[fetchTarget]*fetchedPartition // by topic id or name and partition, as responses identify them
 	lagging        map[*fetchedPartition]struct{}    // those that lacked committed records after their last response
@@ -55,7 +53,7 @@ type fetcher struct {
 
 	// These partitions are left out of the session at times.
 	delays   delays   // they wait after an error, or because of a replication throttle
-	backlogs backlogs // they are far behind, and are copied with pauses that protect producers
+	backlogs backlogs // they are far behind, and are replicated with pauses that protect producers
 
 	// The exchange with the leader.
 	conn               peer.FetchConn
@@ -88,7 +86,7 @@ func newFetcher(g *fetcherGroup, number int, pool *fetcherPool) *fetcher {
 		backlogs: backlogs{
 			active:             map[*fetchedPartition]struct{}{},
 			chunksPerPause:     pool.sizes.CopySteps,
-			competingProducers: &g.producers, // tells whether producers write to the group's partitions
+			competingProducers: &g.producers,
 		},
 		conn: peer.FetchConn{
 			ClientID: "broker-" + strconv.Itoa(int(pool.broker)) + "-fetcher-" + strconv.Itoa(number),

@@ -2,7 +2,7 @@ package replica
 
 import "github.com/gracchus-mq/gracchus/internal/sys/async"
 
-// This file decides how many fetchers copy from a leader, and moves partitions when that number changes.
+// This file decides how many fetchers fetch from a leader, and moves partitions when that number changes.
 //
 // A partition keeps its leader epoch when it moves, so nothing fences a request or a response of its old fetcher. A late
 // request would show the leader an old offset, and a late response could truncate records that the new fetcher has
@@ -26,7 +26,7 @@ func (c fetcherSizing) perLeader(sizes Sizes) int {
 	return c.setting
 }
 
-// perDirectory returns how many fetchers may copy from one leader to one log directory. It divides perLeader among the
+// perDirectory returns how many fetchers may replicate from one leader to one log directory. It divides perLeader among the
 // directories, and rounds up.
 func (c fetcherSizing) perDirectory(sizes Sizes) int {
 	return (c.perLeader(sizes)-1)/max(c.dirs, 1) + 1
@@ -84,13 +84,12 @@ func (f *fetcher) redistribute() {
 	defer f.pool.mu.Unlock()
 	f.mustRedistribute.Store(false)
 	assigned := f.assignments()
-	// f.counts has the number of partitions by topic. Take all of f's partitions out of the count first, so that they are placed as
-	// if they were new.
+	// Take all of f's partitions out of f.counts first, so that they are placed as if they were new.
 	for p := range assigned {
 		f.counts.remove(p.tp.Topic)
 	}
 	for p, a := range assigned {
-		// f.group has the fetchers with f's leader and directory. choose spreads each topic evenly over them.
+		// choose spreads each topic evenly over the fetchers of f.group.
 		to := f.pool.choose(f.group, p.tp.Topic)
 		to.counts.add(p.tp.Topic)
 		p.fetcher = to

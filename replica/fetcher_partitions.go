@@ -65,7 +65,7 @@ func (f *fetcher) takeChanges() map[*Partition]assignment {
 
 func (f *fetcher) add(p *Partition, a assignment) {
 	r := a.role
-	// r.adding means that a reassignment is adding this replica, which then has a whole log to copy.
+	// r.adding means that a reassignment is adding this replica, which then has a whole log to replicate.
 	fp := &fetchedPartition{partition: p, role: r, id: r.log.Metadata.TopicID(), catchingUp: r.adding}
 	fp.target = f.targetOf(fp)
 	f.partitions[p] = fp
@@ -73,7 +73,7 @@ func (f *fetcher) add(p *Partition, a assignment) {
 	if fp.id.IsZero() {
 		f.withoutTopicID++
 	}
-	f.watchDoubt(fp) // adds it to inDoubt if its log may have lost records
+	f.watchDoubt(fp)
 	// beginFollowing may truncate the log to its high watermark. It must run only once for a role: a second call could truncate
 	// records that the leader has committed since the first.
 	if !a.wasFetched {
@@ -88,7 +88,8 @@ func (f *fetcher) add(p *Partition, a assignment) {
 	f.addOrQueue(fp)
 }
 
-// addOrQueue adds a partition to the session, or queues it if it has a backlog. Only a limited number of backlogs are copied at a time.
+// addOrQueue adds a partition to the session, or queues it if it has a backlog. Only a limited number of backlogs are replicated at a
+// time.
 func (f *fetcher) addOrQueue(fp *fetchedPartition) {
 	if fp.catchingUp {
 		f.backlogs.queued = append(f.backlogs.queued, fp)

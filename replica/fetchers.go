@@ -29,9 +29,9 @@ type Peers interface {
 	SendToController(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
 }
 
-// fetcherPool has the fetchers, which copy partitions from their leaders. Each pair of leader and log directory has its own group
-// of fetchers. The reason is that a fetcher waits for its disk, and a slow disk must not delay the partitions on other disks.
-// A fetcher exists only while it has partitions.
+// fetcherPool has the fetchers, which replicate partitions from their leaders. Each pair of leader and log directory has its own
+// group of fetchers. The reason is that a fetcher waits for its disk, and a slow disk must not delay the partitions on other
+// disks. A fetcher exists only while it has partitions.
 //
 // Replicas without Config.Peers have a nil *fetcherPool, so assign and interruptFrom accept a nil receiver.
 //
@@ -63,13 +63,11 @@ type fetcherPool struct {
 	started     bool
 }
 
-// fetcherID identifies a fetcher.
 type fetcherID struct {
 	leader int32
 	number int // in its client id
 }
 
-// groupKey identifies a fetcherGroup.
 type groupKey struct {
 	leader int32
 	dir    string
@@ -177,7 +175,7 @@ func unassign(p *Partition) {
 		return
 	}
 	p.fetcher = nil
-	f.queueChange(p, assignment{}) // without a role, the fetcher stops fetching the partition
+	f.queueChange(p, assignment{})
 	f.counts.remove(p.tp.Topic)
 	if f.counts.partitions == 0 {
 		f.interrupt() // ends its running fetch; its goroutine then calls retire

@@ -13,8 +13,8 @@ import (
 // so afterwards nothing of the old leader reaches the log.
 type copier struct {
 	shared    *shared
-	roleState *roleState // the current role and its locks
-	watchers  *watchers  // the requests that wait for a change of the partition
+	roleState *roleState
+	watchers  *watchers
 	committer *Committer
 
 	lag       atomic.Int64 // how many committed records this log lacked after the leader's last response
@@ -129,8 +129,8 @@ func (c *copier) inRoleThenNotify(r *role, f func(*commitlog.Log) error) error {
 	return err
 }
 
-// endDoubt is called when a log that was in doubt has caught up. A log is in doubt if it may have lost records, for example in
-// a power failure. endDoubt removes that mark and returns true, unless the role is no longer r.
+// endDoubt is called when a log that was in doubt has caught up. endDoubt ends the doubt and returns true, unless the role is
+// no longer r.
 func (c *copier) endDoubt(r *role) bool {
 	err := c.inRole(r, func(log *commitlog.Log) error {
 		c.shared.doubts.clear(log)

@@ -6,7 +6,7 @@ import (
 )
 
 // This file truncates a follower's log where it differs from the leader's. r is the role, with its leader epoch, in which the
-// follower fetches. inRole makes sure that the log changes only while r is still current.
+// follower fetches.
 
 // beginFollowing prepares the log for the first fetch from a new leader. If the log has leader
 // epochs, the fetch finds out where the logs diverge. Without them, only committed records are
@@ -69,7 +69,7 @@ func (c *copier) truncateTo(log *commitlog.Log, leaderEpoch int32, offset int64)
 		return err
 	}
 	// Compaction may have removed older records in favour of those that go now. The leader still has the older ones, so this
-	// replica copies the whole log again. That would not help a mirror that discards records, because its leader does so too.
+	// replica fetches the whole log again. That would not help a mirror that discards records, because its leader does so too.
 	if log.Compactor.MayHaveUsed(offset) && !log.MirrorState().IsDiscarding() {
 		offset = min(offset, log.StartOffset())
 	}

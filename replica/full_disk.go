@@ -11,8 +11,7 @@ import (
 // gives a leader's append a commitlog.Priority. The higher the priority, the more of the reserve the append may use:
 //
 //   - Ordinary, the lowest, gets none.
-//   - Draining lets a queue (a share group) or a relay topic (which routes and delays records) finish records. A follower
-//     also uses it for the transaction log.
+//   - Draining lets a queue or a relay topic finish records. A follower also uses it for the transaction log.
 //   - GroupState lets groups go on consuming.
 //   - Unblocking lets the last stable offset advance, for which consumers, compaction and uploads wait.
 //   - RemoteMetadata lets segments leave the disk for remote storage.

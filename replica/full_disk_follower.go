@@ -10,14 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// A disk that counts as full still has a reserve. This file decides how much of it a follower may use. The priorities, from the
-// lowest up:
-//
-//   - Ordinary gets no reserve.
-//   - Draining lets a share group or a relay topic finish its records.
-//   - GroupState is for the offsets and members of groups.
-//   - Unblocking lets the last stable offset advance, for which consumers, compaction and uploads wait.
-//   - RemoteMetadata lists uploaded segments, so that their local files can be deleted.
+// This file decides how much of a full disk's reserve a follower may use. full_disk.go lists the priorities.
 
 // appendFetched appends a leader's batches. On a full disk it tries again with the priority of the log. If that fails too,
 // it appends only the control batches at the beginning, with their own priority.
@@ -35,7 +28,7 @@ func appendFetched(log *commitlog.Log, d fetchedData, leaderEpoch int32) (commit
 	return info, err
 }
 
-// followerPriority returns the priority of the batches that a follower copies to a log. A follower does not know who wrote
+// followerPriority returns the priority of the batches that a follower appends to a log. A follower does not know who wrote
 // them, so the priority depends on the log.
 //
 // blocksCommits says that the leader can commit nothing more until this replica has these batches. Even ordinary records
@@ -117,8 +110,8 @@ func (t *fullDiskTimer) noteAppend(err error, now time.Time) {
 // records for twice lagMax (replica.lag.time.max.ms), and the leader has still committed nothing beyond end, the follower's log
 // end offset. By then the leader would have gone on without this follower if it could.
 //
-// Each successful append resets the timer. With a lagMax of 30 s, such a follower thus copies one fetch response per minute. This
-// slow rate keeps producers, whose leader may have free space, from quickly using up this disk's reserve.
+// Each successful append resets the timer. With a lagMax of 30 s, such a follower thus appends one fetch response per minute.
+// This slow rate keeps producers, whose leader may have free space, from quickly using up this disk's reserve.
 func (t *fullDiskTimer) blocksCommits(end, leaderHighWatermark int64, lagMax time.Duration, now time.Time) bool {
 	if t.firstRefusalAt.IsZero() || leaderHighWatermark > end {
 		return false

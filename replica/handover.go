@@ -13,7 +13,7 @@ import (
 
 // A hand-over is a planned move of a leadership to another broker, the successor. It keeps the records that were acknowledged
 // with acks=1. The leader first makes new writes with acks=1 wait for its followers. The leadership moves when the successor has
-// copied the earlier records, or when the wait times out. After a time-out, such records can be lost.
+// replicated the earlier records, or when the wait times out. After a time-out, such records can be lost.
 //
 // This file has the old leader's part. handover_election.go has the exchange between the two brokers in a planned election.
 

@@ -15,8 +15,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// In a preferred election or a reassignment, the controller tells the old leader and its successor at the same time. Both delay
-// that LeaderAndIsr request until the successor has copied the records that were acknowledged with acks=1. This is a hand-over.
+// In a preferred election or a reassignment, the controller tells the old leader and its successor at the same time. In a
+// hand-over, both delay that LeaderAndIsr request until the successor has replicated the records that were acknowledged with
+// acks=1.
 //
 // The controller takes no part in it, so it works with Kafka's controller too: the brokers merely seem to get the request late.
 // Two brokers that swap leaderships cannot block each other, because they wait only for replication, which goes on meanwhile.

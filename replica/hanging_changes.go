@@ -42,7 +42,7 @@ func (r *Roles) respondDuringHang(c *RoleChange) error {
 // onLateChange handles the result of a role change that hung on its disk, and has finished after the response to the controller.
 // StaleControllerEpoch is harmless here: as in Kafka, it is also the error for a role that the replica has already.
 func (r *Roles) onLateChange(tp protocol.TopicPartition, err error) {
-	r.events.deliver() // tells the subscribers of the new role
+	r.events.deliver()
 	if err == nil || errors.Is(err, kerr.StaleControllerEpoch) {
 		return
 	}

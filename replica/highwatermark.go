@@ -11,8 +11,8 @@ import (
 // wait for it.
 type Committer struct {
 	shared    *shared
-	roleState *roleState // holds the current role: whether this broker leads, in which epoch, with which ISR
-	watchers  *watchers  // those who wait for changes of the partition, such as fetches
+	roleState *roleState
+	watchers  *watchers
 
 	waiters              waiters      // the produces that wait for the high watermark
 	acks                 leaderAcks   // the produces with acks=1 that wait for the followers, as during a planned change of leader

@@ -131,7 +131,7 @@ func (t *followerTracker) applyISRResult(proposed *role, result isrResult, isr [
 		return
 	}
 	if watermarkMoved {
-		t.committer.announce(next, Commits, nil) // wakes the waiting requests
+		t.committer.announce(next, Commits, nil)
 	}
 	// During a planned change of the leader, produces with acks=1 wait until the ISR has their records. A smaller ISR may have them.
 	t.committer.completeCopiedProduces()

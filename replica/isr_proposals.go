@@ -25,8 +25,7 @@ type controllerSender interface {
 // isrProposals sends proposed ISRs to the controller (KIP-497). One request is under way at a
 // time. It carries all proposals that exist when it is sent. Safe for concurrent use.
 //
-// Here a followerTracker stands for the partition whose ISR it manages. A "role" is an immutable snapshot of this broker's state
-// in the partition, and tracker.roleState.Load returns the current one. A partition has at most one proposal: its role's proposedISR.
+// Here a followerTracker stands for the partition whose ISR it manages. A partition has at most one proposal: its role's proposedISR.
 type isrProposals struct {
 	broker      int32
 	brokerEpoch func() int64
@@ -65,7 +64,7 @@ func (a *isrProposals) sendAll(ctx context.Context, _ peer.Target, partitions []
 		r := p.roleState.Load()
 		twice := seen[p]
 		seen[p] = true
-		// The role may have changed while the partition was queued. r.goneErr is set if this broker no longer serves the partition.
+		// The role may have changed while the partition was queued.
 		if !twice && r.proposedISR != nil && r.goneErr == nil {
 			proposals = append(proposals, proposal{p, r})
 		}
@@ -101,11 +100,7 @@ func (a *isrProposals) handleResult(proposed proposal, q *kmsg.AlterPartitionRes
 	return true
 }
 
-// resultOf interprets the controller's response. It returns false if the controller has not decided. The results mean:
-//
-//   - isrAccepted: the response has the new ISR.
-//   - isrRefused: the ISR stays as it is, and the leader may propose again.
-//   - isrSuperseded: the controller knows a newer state of the partition, and will send it with LeaderAndIsr.
+// resultOf interprets the controller's response. It returns false if the controller has not decided.
 func resultOf(proposed proposal, q *kmsg.AlterPartitionResponseTopicPartition) (result isrResult, decided bool) {
 	err := kerr.ErrorForCode(q.ErrorCode)
 	switch {

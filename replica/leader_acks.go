@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 )
 
-// leaderAcks keeps a planned change of the leader, a "hand-over", from losing records that were produced with acks=1.
+// leaderAcks keeps a hand-over from losing records that were produced with acks=1.
 //
 // A leader usually acknowledges such a produce before any follower has its records. A hand-over (handover.go) therefore does
 // two things. It makes new produces wait for the followers, and it waits until the next leader has the records that were

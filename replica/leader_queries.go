@@ -16,7 +16,7 @@ import (
 // names the leader epoch that the follower knows, so it fails if the leadership has changed.
 type leaderQueries struct {
 	peers  peer.Sender
-	broker int32 // this broker
+	broker int32
 	tp     protocol.TopicPartition
 	role   *role // the follower's view of the partition, with the leader and its epoch
 }

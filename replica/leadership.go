@@ -13,7 +13,7 @@ import (
 
 // Leadership is a handle for the time in which this broker leads a partition without interruption, which can span several leader
 // epochs. Its methods that use the log fail once that time has ended. So a user that keeps state in the log knows that no other
-// leader has written in between. One such user is the relay (package relay), which passes records on to other topics.
+// leader has written in between. One such user is the relay.
 type Leadership struct {
 	partition *Partition
 	since     int32 // the leader epoch in which the leadership began

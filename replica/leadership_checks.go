@@ -60,7 +60,7 @@ const confirmRetryDelay = 50 * time.Millisecond
 //
 // Concurrency: any goroutine may call confirm.
 type leadershipChecks struct {
-	broker  int32 // this broker
+	broker  int32
 	peers   Peers
 	tasks   async.Group
 	batcher peer.Batcher[leadershipCheck] // queues the checks for each broker, and calls send with them

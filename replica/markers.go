@@ -34,7 +34,7 @@ func (p *Partition) AppendMarker(m TxnMarker, done func(offset int64, err error)
 		done(-1, fmt.Errorf("marker of producer %d, epoch %d, for %v: there is no such producer: %w", m.ProducerID, m.Epoch, p.tp, why))
 		return
 	}
-	// A partition that a mirror copies from another cluster may refuse the markers of this cluster.
+	// A mirror's copy may refuse the markers of this cluster.
 	if err := p.roleState.checkMarker(m.ProducerID); err != nil {
 		done(-1, err)
 		return

@@ -77,8 +77,7 @@ func (r *Replicas) writeTraffic(w *metrics.Writer) {
 		"Changes of an in-sync set that the controller refused.", s.isrCounters.failures.Value())
 }
 
-// row is a partition with its role at one moment. The fields log, isr, replicas and goneErr come from the embedded role. goneErr is
-// the error of a partition that is no longer served here, such as KafkaStorageError if its directory has failed.
+// row is a partition with its role at one moment. The fields log, isr, replicas and goneErr come from the embedded role.
 type row struct {
 	*Partition
 	*role
@@ -153,7 +152,7 @@ func (r *Replicas) writeSums(w *metrics.Writer, rows []row) {
 // replicaClient is the value of the label clientId in Kafka's metrics of followers.
 const replicaClient = "Replica"
 
-// writeFollowing writes the gauges about the partitions that this broker copies from their leaders.
+// writeFollowing writes the gauges about the partitions that this broker replicates from their leaders.
 func (r *Replicas) writeFollowing(w *metrics.Writer, rows []row) {
 	var lag, failing int64
 	for i := range rows {

@@ -14,8 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
 
-// A mirror copies a topic from another cluster, the source. The leader here appends the source's batches unchanged, as a
-// follower does. The mirror calls BeginMirror, then changes the log, and calls EndMirror when clients may write again.
+// The leader of a mirror's copy appends the source's batches unchanged, as a follower does. The mirror calls BeginMirror, then
+// changes the log, and calls EndMirror when clients may write again.
 //
 // None of these methods changes anything once this broker's leadership has been interrupted.
 

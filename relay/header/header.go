@@ -1,9 +1,6 @@
 // Package header names and parses the record headers with which producers use a relay topic. The names and values of the
-// headers are stable, but other projects cannot rely on the Go API of this package.
-//
-// A relay topic holds each record until it is due. The broker then writes a "copy" of it to the target topics that its routing
-// key and headers select. A "half message" is held until a later record with the same id, a "decision", commits it or rolls it
-// back. A decision can also cancel a delayed record.
+// headers are stable, but other projects cannot rely on the Go API of this package. Package relay defines the words of relay
+// topics.
 package header
 
 import (
@@ -25,19 +22,19 @@ const (
 	DedupID = "relay.dedup.id" // a later record with the same value is dropped within the deduplication window
 )
 
-// The broker sets these headers in copies. It ignores those that a producer sends, so a copy can be
-// produced again as it is.
+// The broker sets these headers in forwarded records. It ignores those that a producer sends, so such a record can be produced
+// again as it is.
 const (
 	Source = "relay.source" // topic:partition:offset of the original record
-	Check  = "relay.check"  // in a copy that asks for a late decision: the number of that request, from 1
-	Error  = "relay.error"  // in a copy of a record that could not be passed on: the reason
-	Target = "relay.target" // in such a copy: the topic that should have got the record, if any
+	Check  = "relay.check"  // in a check: its number, from 1
+	Error  = "relay.error"  // in a record that could not be passed on: the reason
+	Target = "relay.target" // in such a record: the topic that should have got it, if any
 )
 
 const (
 	prefix     = "relay."
 	maxIDBytes = 255
-	maxHeaders = 10_000 // limits the memory of a copy; a small compressed batch can expand to very many headers
+	maxHeaders = 10_000 // limits the memory of a forwarded record; a small compressed batch can expand to very many headers
 	absent     = -1     // delayMS or atMS of a record without that header
 )
 
@@ -167,8 +164,8 @@ func (v *Values) Allowed(appendMS int64, s *relayconfig.Settings) error {
 	return nil
 }
 
-// Copied reports whether a copy keeps the original record's header with this name. A copy must not keep DedupID: if somebody
-// produced the copy to the relay topic again, it would be dropped as a duplicate.
+// Copied reports whether a forwarded record keeps the original's header with this name. It must not keep DedupID: if somebody
+// produced it to the relay topic again, it would be dropped as a duplicate.
 func Copied(name []byte) bool {
 	switch string(name) {
 	case Action, DelayMS, AtMS, DedupID, Source, Check, Error, Target:

@@ -20,7 +20,7 @@ var buffers [maxBufferBits + 1]sync.Pool
 // bufferBits returns the exponent of the smallest power of two that holds size bytes. reused
 // reports whether buffers of that capacity are pooled.
 func bufferBits(size int) (n int, reused bool) {
-	n = bits.Len(uint(size - 1)) // subtract 1, so that 4096 gives 12 and 4097 gives 13
+	n = bits.Len(uint(size - 1))
 	return n, minBufferBits <= n && n <= maxBufferBits
 }
 

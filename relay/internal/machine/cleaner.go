@@ -6,7 +6,7 @@ import (
 
 // This file frees old segments of a relay partition. They can have two things that the relay still needs:
 //
-//   - Payloads: the bytes of records that wait, or have not reached all their target topics.
+//   - The payloads of records that wait, or have not reached all their target topics.
 //   - The last checkpoint of the relay's state, from which a new leader replays the log.
 //
 // Each Step of the state machine calls work and requestTrim. No segment is deleted here: the Effects ask the caller to do that.
@@ -52,7 +52,7 @@ const (
 // work does a bounded amount of work: it empties old segments, or continues a checkpoint that is due.
 func (c *cleaner) work(nowMS int64, e *Effects) error {
 	if c.phase == idle {
-		c.plan(nowMS, e) // if segments are worth freeing, sets newStartOffset and the phase moving
+		c.plan(nowMS, e)
 	}
 	if c.phase == moving {
 		return c.emptyOldSegments(nowMS, e)
@@ -92,8 +92,8 @@ func (c *cleaner) emptyOldSegments(nowMS int64, e *Effects) error {
 	return nil
 }
 
-// requestTrim asks the caller to advance the log start offset, once the moves and the checkpoint are
-// committed. It spares the originals of recent copies, because their targets may not have synced them.
+// requestTrim asks the caller to advance the log start offset, once the moves and the checkpoint are committed. It spares the
+// originals of recent forwarded records, because their targets may not have synced them.
 func (c *cleaner) requestTrim(offsets Offsets, nowMS int64, e *Effects) {
 	heldFrom, heldUntilMS := c.state.Receipts.HeldFrom(nowMS, c.keepMS())
 	if c.phase != awaitingCommit || offsets.Committed < c.awaitedHighWatermark {

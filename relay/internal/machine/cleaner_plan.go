@@ -2,8 +2,8 @@ package machine
 
 import "github.com/gracchus-mq/gracchus/relay/internal/state"
 
-// This file decides how many old segments of a relay partition are worth freeing. They may have "payloads": records that the relay
-// still needs. The cleaner must first move those, which means to write them again at the end of the log.
+// This file decides how many old segments of a relay partition are worth freeing, given the payloads that the cleaner must first
+// move.
 //
 // The state counts the payloads by zone (state.Usage). A zone is a range of offsets, roughly one segment: when the active segment is
 // sealed, the next zone starts.

@@ -5,10 +5,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A Machine leads one relay partition. It holds records back (they are "pending"), and then sends a copy of each to its target topics.
-// It works in calls of Machine.Step. It stores its state in the partition's own log, in control records: usually only the changes,
-// and now and then a checkpoint of the whole state.
-
 // Config has what a Machine needs.
 type Config struct {
 	Partition protocol.TopicPartition
@@ -22,7 +18,7 @@ type Config struct {
 	Leadership func(target protocol.TopicPartition) (l Leadership, ok bool)
 	// Skipped has the errors of this kind with which earlier machines have failed.
 	Skipped []SkippedError
-	// KeepMS returns how long an original stays in the log after its copy is written, in case the target loses that.
+	// KeepMS returns how long an original stays in the log after it is forwarded, in case the target loses it.
 	KeepMS func() int64
 	// Pressure reports which memory limits of the broker are exceeded. The broker measures a partition only between Steps. So the
 	// Machine passes growth: the bytes by which its cache of records has grown in the current Step.
@@ -37,30 +33,31 @@ type Config struct {
 
 // Pressure says which limits all relay partitions of a broker have exceeded together.
 type Pressure struct {
-	// Pending means that pending records and copies use too much memory. A Machine with at least manyCopies unwritten copies then
-	// makes no new ones. That is rare, because the broker refuses new records long before this limit. But copies can still pile up in
-	// two ways:
+	// Pending means that pending records and the targets' queues use too much memory. A Machine with at least manyCopies records in
+	// its queues then adds no new ones. That is rare, because the broker refuses new records long before this limit. But the queues
+	// can still grow in two ways:
 	//
 	//   - One record can have many failing targets.
 	//   - Producers may commit, roll back or cancel pending records even beyond the limits. If such a request names an unknown
-	//     record, or contradicts an earlier request, it is copied to the topic that collects failures.
+	//     record, or contradicts an earlier request, it is forwarded to the failed topic.
 	Pending bool
 	// Cached means that cached records use too much memory. A Machine then drops its cache after
 	// each Step.
 	Cached bool
 }
 
-// manyCopies is the number of unwritten copies that a partition may have under any pressure.
+// manyCopies is the number of queued records that a partition may have under any pressure.
 const manyCopies = 1 << 14
 
 // Limits are sizes in bytes, and the resolution of timers. Tests lower them.
 type Limits struct {
 	WorkBytes   int   // the size of the records that one call of Step handles
 	ChangeBytes int   // the size of the changes of the state in one control record
-	Batch       int   // the size of a batch of copies
+	Batch       int   // the size of a batch of forwarded records
 	LargeBatch  int   // above this decompressed size, the pending records of a batch are appended again in small batches
 	Checkpoint  int64 // the minimum growth of the log between two checkpoints
-	// TickMS is the resolution of timers. Those that are due in one tick share a control batch and a batch of copies.
+	// TickMS is the resolution of timers. Those that are due in one tick share a control batch and a batch of forwarded
+	// records.
 	TickMS int64
 }
 

@@ -10,8 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// A relay keeps the records of producers until they are due, and then copies them to other topics. It stores its own state in the
-// same partition's log, and this file encodes that state. There are three kinds of record:
+// A relay stores its own state in the partition's log, and this file encodes that state. There are three kinds of record:
 //
 //   - A "step" has the changes of the state since the previous step.
 //   - A "checkpoint" has the whole state, in one or more parts.

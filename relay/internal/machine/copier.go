@@ -11,16 +11,9 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// A relay topic passes its records on to target partitions, as "copies". Each target has a queue with references to the originals
-// (state.Copy). The first ones form its "open batch", which already has a producer id and a sequence number. This file builds the
-// bytes of these batches. A draft is one such batch while it is being built.
-//
-// The finished batch goes to the target's "lane", which keeps the state of the attempts to send.
-//
-// A relay can hold a record back until its producer commits it or rolls it back. If that takes too long, the relay asks the
-// application with a special copy, a "check".
+// This file builds the bytes of open batches. A draft is one such batch while it is being built.
 
-// copier builds the open batches of queues. It reads each copy's record, and adds the broker's headers.
+// copier builds the open batches of queues. It reads each original, and adds the broker's headers.
 type copier struct {
 	queues       *state.Queues
 	payloads     *payloads // reads the records from the relay's log
@@ -34,7 +27,7 @@ func newCopier(relay protocol.TopicPartition, queues *state.Queues, p *payloads)
 	return &copier{queues: queues, payloads: p, sourcePrefix: fmt.Sprintf("%s:%d:", relay.Topic, relay.Partition)}
 }
 
-// overhead estimates by how many bytes a copy is larger than its record, because of the header relay.source.
+// overhead estimates by how many bytes a forwarded record is larger than its original, because of the header relay.source.
 func (c *copier) overhead() int {
 	const besidesPrefix = 40 // a rough allowance for the header's key, the offset and the lengths
 	return len(c.sourcePrefix) + besidesPrefix
@@ -42,9 +35,9 @@ func (c *copier) overhead() int {
 
 // build builds the open batch of each draft's queue. It builds all batches side by side, in the order of the relay's log, so that it
 // reads each batch of that log only once, even if several queues need it. For this, list is a heap: on top is the draft whose next
-// copy comes first in the log.
+// original comes first in the log.
 func (c *copier) build(list drafts, nowMS int64) error {
-	list = list.distinct() // targets with the same copies share one batch
+	list = list.distinct() // targets with the same records share one batch
 	for i := range list {
 		open := list[i].queue.Open
 		list[i].builder = record.NewBuilder().SetProducer(open.ProducerID, open.Epoch, open.Sequence)
@@ -80,7 +73,7 @@ var (
 	targetKey = []byte(header.Target)
 )
 
-// add adds the draft's next copy, whose record is m, to the draft's batch.
+// add adds the draft's next record, whose original is m, to the draft's batch.
 func (c *copier) add(d *draft, m *message, nowMS int64) {
 	next := d.next()
 	// The batch's buffer is allocated only now, after its first record was read. The relay limits its memory, and the read of a large
@@ -92,17 +85,17 @@ func (c *copier) add(d *draft, m *message, nowMS int64) {
 	c.text = strconv.AppendInt(c.text, m.sourceOffset, 10)
 	c.headers = append(c.headers[:0], record.Header{Key: sourceKey, Value: c.text})
 	switch next.Kind() {
-	case state.Routed: // an ordinary copy needs no further header
+	case state.Routed: // a routed record needs no further header
 	case state.Check: // the lane notes the record, because the wait for an answer begins once the check is written
 		c.headers = append(c.headers, record.Header{Key: checkKey, Value: strconv.AppendInt(nil, int64(next.CheckCount()), 10)})
 		h, _ := header.Parse(m.Record) // the headers were validated when the relay first read the record
 		d.lane.built.checks = append(d.lane.built.checks, checkedMessage{state.IDOf(h.ID), m.sourceOffset})
-	default: // a copy for the topic that collects failed records
+	default: // a record for the failed topic
 		c.headers = append(c.headers, record.Header{Key: errorKey, Value: []byte(next.Kind().ErrorName())})
 		if topic, ok := c.queues.TargetAtFault(next); ok {
 			c.headers = append(c.headers, record.Header{Key: targetKey, Value: []byte(topic)})
 		}
 	}
-	keepsHeader := header.Copied // selects the original's headers that the copy keeps
+	keepsHeader := header.Copied
 	d.builder.AppendCopy(nowMS, &m.Record, keepsHeader, c.headers...)
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// dedup drops duplicates. A record is ready when it is to be passed on: at once, at its commit, or when its timer is due. dedup drops a
-// ready record if another record with the same "id", the header relay.dedup.id, became ready within the topic's deduplication window.
+// dedup drops duplicates. dedup drops a ready record if another record with the same "id", the header relay.dedup.id, became ready
+// within the topic's deduplication window.
 //
 // Only a ready record uses up its id. A record that is aborted, rolled back, cancelled or expired
 // does not. The times come from the log and not from the clock, so a leader that lags behind drops
@@ -16,7 +16,7 @@ import (
 type dedup struct {
 	state   *state.State // its Window has the remembered ids with their times, in the order in which they were added
 	journal *journal     // saves the changes of state in the log
-	router  *router      // passes records on to their target topics
+	router  *router
 
 	readMS     int64 // the append time of the last batch that the leader has read from the log
 	duplicates int64 // the number of dropped records

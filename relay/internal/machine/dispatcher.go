@@ -7,14 +7,13 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// The dispatcher sends copies of records to their target partitions. Each target has a stored queue of copies, and a "lane" with the
-// state of this leader's attempts. This file keeps track of the lanes.
+// This file keeps track of the dispatcher's lanes.
 //
-// A batch of copies goes through three stages, so that a new leader can repeat it with the same sequence numbers:
+// A batch goes through three stages, so that a new leader can repeat it with the same sequence numbers:
 //
-//  1. It is "opened": its copies and its producer sequence are appended to the relay's own log (dispatcher_open.go).
-//  2. Once that append is committed, the caller gets the batch to send (dispatcher_send.go).
-//  3. The caller reports the result, and the lane goes on or pauses.
+//   - It is opened: its records and its producer sequence are appended to the relay's own log (dispatcher_open.go).
+//   - Once that append is committed, the caller gets the batch to send (dispatcher_send.go).
+//   - The caller reports the result, and the lane goes on or pauses.
 
 const noProducerID = -1
 
@@ -23,13 +22,13 @@ type dispatcher struct {
 	limits   Limits
 	state    *state.State
 	journal  *journal
-	payloads *payloads // reads the records of copies
-	router   *router   // chooses targets
-	copier   *copier   // builds batches
+	payloads *payloads
+	router   *router
+	copier   *copier
 	repairer *repairer // acts on the findings of inspections
 
-	leadership     func(protocol.TopicPartition) (Leadership, bool) // Config.Leadership
-	targetsChanged bool                                             // the leaderships must be compared with those of the lanes
+	leadership     func(protocol.TopicPartition) (Leadership, bool)
+	targetsChanged bool // the leaderships must be compared with those of the lanes
 	loadedMS       int64
 	written        []state.Written // scratch space for a receipt
 
@@ -43,7 +42,7 @@ type dispatcher struct {
 	firstAttemptBytes, retryBytes int
 	failing                       map[*lane]bool // the lanes whose attempts have failed since their last success
 
-	copiesByKind [state.Kinds]int64 // the number of written copies of each kind; reports show the kinds that are failures
+	copiesByKind [state.Kinds]int64 // the number of written records of each kind; reports show the kinds that are failures
 }
 
 // resumePaused makes the lanes runnable whose back-off is over.
@@ -96,7 +95,7 @@ func (d *dispatcher) clearFailure(l *lane) {
 	delete(d.failing, l)
 }
 
-// backlog returns the number of unwritten copies whose targets have not failed.
+// backlog returns the number of queued records whose targets have not failed.
 func (d *dispatcher) backlog() int {
 	copies := d.state.Queues.CopyCount()
 	for l := range d.failing {
@@ -107,8 +106,8 @@ func (d *dispatcher) backlog() int {
 	return copies
 }
 
-// wouldRefuse reports whether a topic is unknown, or is not likely to take a copy of this size. A failing lane does not count if its
-// target has only refused particular copies, and would probably take this one.
+// wouldRefuse reports whether a topic is unknown, or is not likely to take a record of this size. A failing lane does not count if
+// its target has only refused particular records, and would probably take this one.
 func (d *dispatcher) wouldRefuse(topic string, size int32) bool {
 	for l := range d.failing {
 		if l.target.Topic == topic && !l.wouldAccept(size) {

@@ -10,8 +10,8 @@ import (
 
 // The relay and its targets can each lose the end of their logs. This file decides when a lane must inspect its target before it sends:
 //
-//   - The target has receipts, and a leadership that the lane has not inspected. It may have lost copies.
-//   - The relay's own log has a gap (state.Doubt). The target may have copies of which the state knows nothing.
+//   - The target has receipts, and a leadership that the lane has not inspected. It may have lost records.
+//   - The relay's own log has a gap (state.Doubt). The target may have forwarded records of which the state knows nothing.
 //
 // repair.go acts on the findings.
 
@@ -24,9 +24,9 @@ const (
 
 // inspectionState is the part of a lane that concerns inspections.
 type inspectionState struct {
-	leadership Leadership // in which the target had the copies of all its receipts; valid if isCurrent
+	leadership Leadership // in which the target had the forwarded records of all its receipts; valid if isCurrent
 	isCurrent  bool
-	isSearched bool     // it was searched for the copies of lost steps
+	isSearched bool     // it was searched for the forwarded records of lost steps
 	dueSinceMS int64    // since when an inspection is due, or 0
 	finding    *Finding // waits for the next Step
 	// recordedLoss is the last Loss that the caller has recorded.
@@ -64,7 +64,7 @@ func (d *dispatcher) activateIfInspectionIsDue(target protocol.TopicPartition, n
 	return l
 }
 
-// possibleTargets returns the partitions to which lost steps may have sent copies. Some are listed twice.
+// possibleTargets returns the partitions to which lost steps may have forwarded records. Some are listed twice.
 func (d *dispatcher) possibleTargets() (targets []protocol.TopicPartition) {
 	settings := d.router.settings
 	topics := []string{settings.AlternateTopic, settings.CheckTopic, settings.FailedTopic}
@@ -89,8 +89,8 @@ func (d *dispatcher) possibleTargets() (targets []protocol.TopicPartition) {
 	return targets
 }
 
-// mustSearch reports whether a target must still be searched for the copies of lost steps. For an unknown topic that means to
-// find out whether it exists.
+// mustSearch reports whether a target must still be searched for the forwarded records of lost steps. For an unknown topic that
+// means to find out whether it exists.
 func (d *dispatcher) mustSearch(l *lane) bool {
 	if !d.state.Receipts.Doubt.Exists() || l.inspection.isSearched || l.target.Topic == "" {
 		return false
@@ -143,7 +143,8 @@ func (d *dispatcher) inspectFirst(l *lane, nowMS int64, e *Effects) (maySend boo
 	return false, nil
 }
 
-// isReadyToSearch reports whether the lane's queue has the copies that the lost steps have made without a further decision.
+// isReadyToSearch reports whether the lane's queue has the records that the lost steps have forwarded without a further
+// decision.
 func (d *dispatcher) isReadyToSearch(l *lane, nowMS int64) bool {
 	unassigned := protocol.TopicPartition{Topic: l.target.Topic, Partition: state.Unassigned}
 	awaitsCopies := l.target != unassigned && d.state.Queues.Get(unassigned) != nil && d.router.partitions(l.target.Topic) > 0
@@ -193,14 +194,14 @@ func (d *dispatcher) inspected(f *Finding, nowMS int64) {
 func (d *dispatcher) postponeInspection(l *lane, cause error, nowMS int64) {
 	l.blameTarget()
 	d.pause(l, fmt.Errorf("find out which copies %s has: %w", l.target.Topic, cause), nowMS)
-	if d.state.Queues.Get(l.target) == nil { // no copy is late
+	if d.state.Queues.Get(l.target) == nil { // no record is late
 		delete(d.failing, l)
 		l.failingSinceMS = 0
 	}
 }
 
-// awaitsInspection reports whether a target may turn out to have lost copies whose receipts are in the log. The lane's attempts
-// cause further Steps meanwhile.
+// awaitsInspection reports whether a target may turn out to have lost records whose receipts are in the log. The lane's
+// attempts cause further Steps meanwhile.
 func (d *dispatcher) awaitsInspection(logStart, nowMS int64) bool {
 	for chain := range d.state.Receipts.All() {
 		in := &d.laneOf(chain.Target).inspection

@@ -7,10 +7,8 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// The relay has a queue of copies (records to pass on) for each target partition, and a "lane" with the state of its attempts to send
-// them. This file "opens" the next batch of each lane: it fixes the batch's copies and producer sequence. d.journal saves that choice
-// in the relay's own log, so that a new leader would send the same batch. Unless a lane waits for the result of a request (a Send),
-// it is:
+// This file opens the next batch of each lane: it fixes the batch's records and producer sequence. d.journal saves that choice in the
+// relay's own log, so that a new leader would send the same batch. Unless a lane waits for the result of a request (a Send), it is:
 //
 //   - inactive: its queue is empty;
 //   - runnable: it can open a batch, or repeat one;
@@ -27,13 +25,13 @@ const (
 // openBatches opens and builds the next batches, and saves the changes of the state that they need.
 func (d *dispatcher) openBatches(nowMS int64, e *Effects) error {
 	d.resumePaused(nowMS)
-	d.activate() // makes the lanes of new queues runnable
+	d.activate()
 	d.startInspections(nowMS)
 	toBuild, err := d.prepareRunnable(nowMS, e)
 	if err != nil {
 		return err
 	}
-	if activated := d.activate(); activated { // copies have just moved to new queues
+	if activated := d.activate(); activated { // records have just moved to new queues
 		e.wakeAt(nowMS)
 	}
 	for _, l := range d.paused {
@@ -101,7 +99,8 @@ func (d *dispatcher) prepare(l *lane, maxBytes int, nowMS int64, e *Effects) (*s
 	}
 	q := d.state.Queues.Get(l.target)
 	if q != nil && q.Open.Count == 0 {
-		// No batch is open, so copies can move to other queues: for example the first l.rejectedCount, which the target has not taken.
+		// No batch is open, so records can move to other queues: for example the first l.rejectedCount, which the target has not
+		// taken.
 		done, err := d.redirect(l, q, nowMS)
 		switch {
 		case err != nil:
@@ -112,25 +111,25 @@ func (d *dispatcher) prepare(l *lane, maxBytes int, nowMS int64, e *Effects) (*s
 			return nil, nil
 		}
 	}
-	wasRejected := l.rejectedCount > 0 // and redirect has found no other queue for the first copy
+	wasRejected := l.rejectedCount > 0 // and redirect has found no other queue for the first record
 	copiesAreAtFault := l.rejectReason == TooLarge || l.rejectReason == Refused
 	partitions := d.router.partitions(l.target.Topic) // 0 if this broker does not know the topic
 	switch {
 	case q == nil || len(q.Copies) == 0:
 		l.active = false
 		l.rejectedCount = 0
-		l.stuck = nil // forgets which copies the target has refused
+		l.stuck = nil // forgets which records the target has refused
 		d.clearFailure(l)
 	case wasRejected && copiesAreAtFault: // move them to the end of the queue, so that they do not hold up the others
 		return nil, d.requeueRefused(l, q, nowMS, e)
 	case wasRejected: // the last Send has found that the target does not exist, so try again later
 		l.rejectedCount = 0
 		d.pause(l, l.err, nowMS)
-	case l.target.Topic == "": // the copies are for the topic that the setting CheckTopic names, but it is not set
+	case l.target.Topic == "": // the records are checks, but the setting CheckTopic is not set
 		d.pause(l, errNoCheckTopic, nowMS)
 	case l.target.Partition == state.Unassigned || l.target.Partition >= partitions:
 		// This broker's metadata lacks the target, but may be out of date. A Send without a batch asks whether the target exists.
-		l.queueLenAtSend = len(q.Copies) // the copies to which the result applies
+		l.queueLenAtSend = len(q.Copies) // the records to which the result applies
 		e.Sends = append(e.Sends, Send{Target: l.target})
 	case q.Open.Count > 0: // the open batch must be sent again
 		d.addToCommitting(l, q, nowMS)
@@ -144,7 +143,7 @@ func (d *dispatcher) prepare(l *lane, maxBytes int, nowMS int64, e *Effects) (*s
 	return nil, nil
 }
 
-// errNoCheckTopic pauses a lane of checks. A "check" asks an application to commit or roll back a held record, a "half message".
+// errNoCheckTopic pauses a lane of checks.
 var errNoCheckTopic = errors.New("half messages wait for their checks, but " + relayconfig.CheckTopic + " is not set")
 
 // openNewBatch opens a batch of at most maxBytes. If the dispatcher has no producer id yet, openNewBatch asks the caller for one

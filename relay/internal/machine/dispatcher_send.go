@@ -7,18 +7,18 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// This file hands batches of copies (records that the relay passes on) to the caller, as Sends, and takes their results. Each target
-// partition has a queue of copies, whose first q.Open.Count are in the current batch. Its "lane" has the state of the attempts.
+// This file hands the open batches to the caller, as Sends, and takes their results.
 //
 // If this broker does not know a target, the Send has no batch, and only asks whether the target exists.
 
-// A batch that has waited longer than staleMS is built again, because a copy's timestamp should be the time at which it is sent.
+// A batch that has waited longer than staleMS is built again, because a forwarded record's timestamp should be the time at which
+// it is sent.
 const staleMS = 1000
 
 // release sends the batches that may go now. The relay notes each batch in its own log first, so that any later leader can repeat it.
 // The lane waits in d.committing until the high watermark of that log has passed the note.
 func (d *dispatcher) release(highWatermark, nowMS int64, e *Effects) {
-	// A batch must not overtake copies that its target has lost. Lanes can share a batch, so all of them begin again then.
+	// A batch must not overtake records that its target has lost. Lanes can share a batch, so all of them begin again then.
 	mustInspect := slices.ContainsFunc(d.committing, func(l *lane) bool { return !l.inspection.isCurrent })
 	leaves := func(l *lane) bool { return mustInspect || l.awaitedHighWatermark <= highWatermark }
 	for _, l := range d.committing {
@@ -47,10 +47,10 @@ func (l *lane) uncountBatch() {
 func (d *dispatcher) addSend(l *lane, e *Effects) {
 	q := d.state.Queues.Get(l.target)
 	l.queueLenAtSend = len(q.Copies)
-	// If an ordinary (Routed) copy is too large, it goes to the topic for failed records. A copy of another kind has
-	// nowhere else to go, so it is allowed to exceed the target's size limit if it is alone in its batch.
+	// If a Routed record is too large, it goes to the failed topic. A record of another kind has nowhere else to go, so it is
+	// allowed to exceed the target's size limit if it is alone in its batch.
 	ignoreSizeLimit := q.Open.Count == 1 && q.Copies[0].Kind() != state.Routed
-	// Lanes with the same copies share one built batch and one Send. Only one of these lanes has the batch and adds the Send.
+	// Lanes with the same records share one built batch and one Send. Only one of these lanes has the batch and adds the Send.
 	// Its built.also lists the other targets, each with its own sequence number.
 	if l.built.batch != nil {
 		e.Sends = append(e.Sends, Send{
@@ -83,8 +83,8 @@ func (d *dispatcher) sent(r Result, nowMS int64) error {
 	return nil
 }
 
-// handleFailure takes the result of a failed Send. It either pauses the lane for a retry, or notes in l.rejectedCount how many copies
-// at the front of the queue should go elsewhere. redirect.go moves those before the next attempt.
+// handleFailure takes the result of a failed Send. It either pauses the lane for a retry, or notes in l.rejectedCount how many
+// records at the front of the queue should go elsewhere. redirect.go moves those before the next attempt.
 func (d *dispatcher) handleFailure(l *lane, q *state.Queue, r Result, batchBytes int, nowMS int64) {
 	l.err = fmt.Errorf("send copies to %s: %w", r.Target.Topic, r.Err)
 	switch r.Outcome {
@@ -99,18 +99,18 @@ func (d *dispatcher) handleFailure(l *lane, q *state.Queue, r Result, batchBytes
 	case NoTopic, NoPartition:
 		l.blameTarget()
 		d.giveUpBatch(l, q)
-		l.rejectedCount = l.queueLenAtSend // later copies may be for a topic that has been created since the Send began
+		l.rejectedCount = l.queueLenAtSend // later records may be for a topic that has been created since the Send began
 		l.rejectReason = r.Outcome
 		d.runnable = append(d.runnable, l)
-	default: // TooLarge or Refused: some of the copies are at fault
+	default: // TooLarge or Refused: some of the records are at fault
 		copyCount := q.Open.Count
 		d.giveUpBatch(l, q)
-		l.handleRefusal(r, copyCount, batchBytes) // sets l.rejectedCount, or makes the next batch smaller to find those copies
+		l.handleRefusal(r, copyCount, batchBytes) // sets l.rejectedCount, or makes the next batch smaller to find those records
 		d.runnable = append(d.runnable, l)
 	}
 }
 
-// giveUpBatch drops the queue's current batch, if it has one. The copies stay in the queue.
+// giveUpBatch drops the queue's current batch, if it has one. The records stay in the queue.
 func (d *dispatcher) giveUpBatch(l *lane, q *state.Queue) {
 	if q.Open.Count > 0 {
 		d.state.Queues.AbortBatch(q)
@@ -118,12 +118,11 @@ func (d *dispatcher) giveUpBatch(l *lane, q *state.Queue) {
 	}
 }
 
-// finishBatch removes a written batch from its queue. The batch can have "checks", each of which asks an application to commit or
-// roll back a waiting record, a "half message". The wait for that decision begins now.
+// finishBatch removes a written batch from its queue. If the batch has checks, the wait for their decisions begins now.
 func (d *dispatcher) finishBatch(l *lane, q *state.Queue, nowMS int64) {
 	for _, c := range q.Copies[:q.Open.Count] {
 		d.copiesByKind[c.Kind()]++
-		delete(l.stuck, c) // l.stuck has the copies that failed earlier, and had no other queue to go to
+		delete(l.stuck, c) // l.stuck has the records that failed earlier, and had no other queue to go to
 	}
 	d.state.Queues.Pop(q, q.Open.Count)
 	for _, c := range l.built.checks {
@@ -136,7 +135,7 @@ func (d *dispatcher) finishBatch(l *lane, q *state.Queue, nowMS int64) {
 	}
 	l.built = builtBatch{}
 	l.grow(d.limits.Batch) // allows larger batches again
-	if len(l.stuck) == 0 { // a success does not end a lane's failure while it has stuck copies
+	if len(l.stuck) == 0 { // a success does not end a lane's failure while it has stuck records
 		d.clearFailure(l)
 	}
 }

@@ -7,34 +7,29 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// A relay topic passes its records on to target partitions, as "copies". Each target has a queue of copies. The first ones form its
-// "open batch", which already has a producer id and a sequence number. This file keeps track of such batches while they are encoded.
+// This file keeps track of open batches while they are encoded.
 //
-// Each target also has a "lane". The lane keeps the built batch, and the state of the attempts to send it. Targets whose open batches
-// have the same copies share one built batch, and one Send (the request to write it).
-//
-// Some copies are "checks". A check asks an application to commit or roll back a record that the relay holds back.
+// Targets whose open batches have the same records share one built batch, and one Send.
 
 // draft is the batch of one target while it is being built.
 type draft struct {
 	queue   *state.Queue
 	lane    *lane // gets the batch
 	builder *record.Builder
-	merged  []draft // drafts with the same copies for other targets
+	merged  []draft // drafts with the same records for other targets
 }
 
-// copies returns the copies of the open batch.
 func (d *draft) copies() []state.Copy { return d.queue.Copies[:d.queue.Open.Count] }
 
-// next returns the first copy that is not in the builder yet.
+// next returns the first record that is not in the builder yet.
 func (d *draft) next() state.Copy { return d.queue.Copies[d.builder.Count()] }
 
-// drafts is a heap, ordered by the offset of the next copy's record in the relay's log.
+// drafts is a heap, ordered by the offset of the next original in the relay's log.
 type drafts []draft
 
-// distinct merges drafts that have the same copies, so that their batch is built and compressed only once. It keeps the first such
-// draft, and moves the others into its field merged. Merged drafts share one Send. So their lanes must also wait for the same high
-// watermark of the relay's log, and must either all retry or all make a first attempt.
+// distinct merges drafts that have the same records, so that their batch is built and compressed only once. It keeps the first
+// such draft, and moves the others into its field merged. Merged drafts share one Send. So their lanes must also wait for the same
+// high watermark of the relay's log, and must either all retry or all make a first attempt.
 func (h *drafts) distinct() drafts {
 	// A slice cannot be a map key. So a draftKey finds the candidate, and slices.Equal confirms it.
 	type draftKey struct {
@@ -64,7 +59,7 @@ func (h *drafts) distinct() drafts {
 	return result
 }
 
-// builtBatch is what a lane keeps of its batch of copies.
+// builtBatch is what a lane keeps of its batch.
 type builtBatch struct {
 	batch  record.Batch     // nil if the target shares the Send of another lane
 	also   []Recipient      // further targets of the same batch
@@ -89,14 +84,14 @@ func (d *draft) finish() (err error) {
 			Epoch:      open.Epoch,
 			Sequence:   open.Sequence,
 		})
-		other.lane.built.checks = built.checks // the same copies include the same checks
+		other.lane.built.checks = built.checks // the same records include the same checks
 	}
 	built.batch, err = d.builder.Take()
 	if err != nil {
 		return err
 	}
 	if b := built.batch; b.Codec() != record.None && cap(b) > 2*len(b) {
-		// The buffer was sized for the uncompressed copies. Exchange it for a smaller one.
+		// The buffer was sized for the uncompressed records. Exchange it for a smaller one.
 		built.batch = append(newBuffer(len(b)), b...)
 		Recycle(b)
 	}

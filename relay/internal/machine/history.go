@@ -41,7 +41,7 @@ func (h *history) batchAt(offset int64) (record.Batch, error) {
 	return b, nil
 }
 
-// receipt returns the copies on a receipt, and the link to the previous one.
+// receipt returns the forwarded records on a receipt, and the link to the previous one.
 func (h *history) receipt(chain *state.Chain, link state.Link) (copies []state.Written, previous state.Link, err error) {
 	b, err := h.batchAt(link.Step)
 	if err != nil {
@@ -81,5 +81,4 @@ func (h *history) sourceOf(location int64) (int64, error) {
 	return m.sourceOffset, err
 }
 
-// release frees the buffer.
 func (h *history) release() { *h = history{scan: scanner{log: h.scan.log}} }

@@ -10,13 +10,14 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// Leadership identifies a time in which a target partition can lose no acknowledged copy.
+// Leadership identifies a time in which a target partition can lose no acknowledged record.
 type Leadership struct {
 	TopicID protocol.TopicID
 	Epoch   int32
 }
 
-// Inspection asks the caller which copies a target has. The caller reports a Finding. There is no Send for that target meanwhile.
+// Inspection asks the caller which forwarded records a target has. The caller reports a Finding. There is no Send for that target
+// meanwhile.
 //
 // If End is above 0, the caller asks the target where Epoch ends. If that is below End, it reads the target from there on.
 // If SinceMS is above 0, it reads at least the records since that time.
@@ -42,12 +43,12 @@ type Finding struct {
 	// EpochEnd is the offset at which Inspection.Epoch ends.
 	EpochEnd int64
 
-	offsets  map[copyID]int64 // where the target has the copies of this relay partition
+	offsets  map[copyID]int64 // where the target has the forwarded records of this relay partition
 	readTo   int64            // the end of the last batch that was read, or 0
 	hasHoles bool             // compaction has removed some of the records
 }
 
-// copyID identifies a copy in a target.
+// copyID identifies a forwarded record in a target.
 type copyID struct {
 	source int64
 	state.Label
@@ -104,12 +105,12 @@ func (f *Finding) idOf(r record.Record) (id copyID, isCopy bool) {
 // Repair tells the caller what an inspection has changed.
 type Repair struct {
 	Target protocol.TopicPartition
-	Resent int // the copies that the target had lost, and that are queued again
-	Found  int // the queued copies that the target has already
+	Resent int // the forwarded records that the target had lost, and that are queued again
+	Found  int // the queued records that the target has already
 }
 
-// Loss is a range of a target's offsets with lost copies whose originals are deleted. The caller must record it, and then
-// call Machine.LossRecorded.
+// Loss is a range of a target's offsets with lost records whose originals are deleted. The caller must record it, and then call
+// Machine.LossRecorded.
 type Loss struct {
 	Target   protocol.TopicPartition
 	From, To int64

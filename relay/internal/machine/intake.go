@@ -11,11 +11,10 @@ import (
 
 // This file reads what producers have appended to a relay partition, and passes each record to intake.apply (intake_apply.go).
 //
-// The relay works in calls of Machine.Step, each of which does a bounded amount of work. It stores the changes of its state in the
-// same partition, in control batches, which the intake skips.
+// The intake skips the control batches in which the relay stores its state.
 //
-// A record that the relay must hold back is "pending". Reading it again later means decompressing its whole batch. So the intake
-// "moves" pending records out of large batches: it appends them again, in small control batches (intake_moves.go).
+// Reading a pending record again later means decompressing its whole batch. So the intake moves pending records out of large
+// batches: it appends them again, in small control batches (intake_moves.go).
 
 // errEnough ends a loop over batches when the work of one Step is done.
 var errEnough = errors.New("enough for one step")
@@ -25,10 +24,10 @@ type intake struct {
 	log      Log
 	limits   Limits
 	state    *state.State // its Position is the offset of the next record to read, and its Records are the pending ones
-	journal  *journal     // writes the control batches
-	payloads *payloads    // reads and caches batches
-	router   *router      // queues a record for its target topics, or for the failed topic
-	dedup    *dedup       // drops duplicates, and passes other records to the router
+	journal  *journal
+	payloads *payloads
+	router   *router
+	dedup    *dedup
 
 	budget int           // the work that is left in this Step, in bytes
 	parsed []incoming    // the next records of the batch that is being read
@@ -38,7 +37,7 @@ type intake struct {
 // read applies the next records below the last stable offset, which is the parameter stable.
 func (in *intake) read(stable, nowMS int64, e *Effects) error {
 	in.budget = in.limits.WorkBytes
-	in.journal.skipOwn() // advances the position past the control batches that this leader has written
+	in.journal.skipOwn()
 	for in.state.Position < stable && in.budget > 0 {
 		if err := in.readBatches(stable, nowMS); err != nil && !errors.Is(err, errEnough) {
 			return err
@@ -96,7 +95,7 @@ type incoming struct {
 
 // readRecords applies the records of a batch from the position on.
 func (in *intake) readRecords(batch *indexedBatch, nowMS int64) error {
-	in.dedup.readMS = batch.appendMS // tells dedup up to which append time the log is read
+	in.dedup.readMS = batch.appendMS
 	for in.state.Position < batch.end {
 		if err := in.parseNext(batch); err != nil {
 			return err

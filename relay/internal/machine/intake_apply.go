@@ -10,7 +10,7 @@ import (
 // This file decides what happens to a record that a producer has written to a relay topic:
 //
 //   - An ordinary record is routed to its target topics at once.
-//   - A half message, which waits for a commit, and a timer, which waits for its due time, become pending records of the state.
+//   - A half message or a timer becomes a pending record of the state.
 //   - A decision commits, rolls back or cancels a pending record (intake_decisions.go).
 //   - A record that cannot be handled goes to the relay's failed topic (router.fail).
 

@@ -5,9 +5,9 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// A relay topic holds records back: a half message until it is committed, and a timer until it is due. A producer decides about such a
-// pending record with another record, which names it in the header relay.id. A commit or a rollback applies to a half message, and a
-// cancel to any pending record. A decision that cannot be applied goes to the relay's failed topic (router.fail).
+// A producer decides about a pending record with another record, which names it in the header relay.id. A commit or a rollback applies
+// to a half message, and a cancel to any pending record. A decision that cannot be applied goes to the relay's failed topic
+// (router.fail).
 
 // decide applies a commit, rollback or cancel.
 func (in *intake) decide(decision *message, verb header.Verb, id state.ID, nowMS int64) error {

@@ -7,14 +7,12 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// A relay topic holds records back, and later passes copies of them on to other topics. The leader reads the partition's own log for
-// new records, and state.Position is the next offset that it will read.
-//
-// This file writes the relay's state to the same log, in control batches. A "step" has the latest changes of the state. A checkpoint
-// has the whole state (journal_checkpoint.go). A new leader replays the last checkpoint and the steps after it.
+// This file writes the relay's state to the partition's log, in steps and checkpoints (journal_checkpoint.go). A new leader replays
+// the last checkpoint and the steps after it.
 
 const (
-	// saveDelayMS is the longest time for which changes stay only in memory. If a batch of copies depends on them, they are saved sooner.
+	// saveDelayMS is the longest time for which changes stay only in memory. If a batch of forwarded records depends on them, they are
+	// saved sooner.
 	saveDelayMS = 200
 	// maxKeptBytes limits the buffers that the journal keeps for reuse. It drops them after a record above this size.
 	maxKeptBytes = 32 << 10
@@ -23,7 +21,7 @@ const (
 // journal appends the relay's control batches to the log.
 //
 // A step is one batch, so a new leader replays all of it or nothing. Callers must not save in the middle of a change, or a new
-// leader could see half of it. For example, handling a record together with all its copies is one change.
+// leader could see half of it. For example, handling a record and queueing it for all its targets is one change.
 type journal struct {
 	log    Log
 	state  *state.State
@@ -82,7 +80,6 @@ func (j *journal) saveIfFull(nowMS int64) error {
 	return j.save(nowMS)
 }
 
-// saveIfChanged saves if there are changes.
 func (j *journal) saveIfChanged(nowMS int64) error {
 	if j.state.Unsaved() == 0 {
 		return nil

@@ -4,8 +4,7 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// The relay saves the changes of its state in its own log, as "steps". From time to time it also writes the whole state, as a
-// checkpoint. A new leader replays the last complete checkpoint and the steps after its beginning.
+// A new leader replays the last complete checkpoint and the steps after its beginning.
 //
 // A checkpoint is written in parts, and steps may come between them. The parts have, in this order:
 //
@@ -29,7 +28,6 @@ func (j *journal) checkpointIsDue() bool {
 	return j.bytesSinceCheckpoint >= max(j.limits.Checkpoint, 4*j.state.CheckpointBytes())
 }
 
-// writeCheckpoint writes a whole checkpoint.
 func (j *journal) writeCheckpoint(nowMS int64) error {
 	for {
 		if err := j.continueCheckpoint(nowMS); err != nil {

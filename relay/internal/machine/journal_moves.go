@@ -1,7 +1,6 @@
 package machine
 
-// A "move" is a record that the relay holds back, written again at the end of its log, in a control batch. That lets an old segment be
-// deleted, or saves decompressing a large batch when the record is read later.
+// A move lets an old segment be deleted, or saves decompressing a large batch when the record is read later.
 
 const (
 	// moveBatchBytes is the size of a batch of moves. It is small, because the whole batch is read when one of its records is due.

@@ -9,17 +9,13 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// The leader of a relay partition passes records on to target partitions. A "copy" is one record on its way to one target. Each
-// target has a queue of copies, and the dispatcher sends them in batches, as an idempotent producer. It first "opens" a batch: it
-// stores the batch's producer fields in a control record of the relay's own log, and the batch waits for that record's commit.
-
 const (
 	minBackoff = 20 * time.Millisecond
 	maxBackoff = time.Second
 )
 
-// lane is the state of this leader's attempts to send the queued copies of one target partition.
-// The queue is stored in the log, but the lane is not.
+// lane is the state of this leader's attempts to send the queue of one target partition. The queue is stored in the log, but the
+// lane is not.
 //
 // An active lane is in exactly one of the dispatcher's lists (runnable, committing, paused), or waits for the result of an effect.
 type lane struct {
@@ -33,34 +29,34 @@ type lane struct {
 	built         builtBatch // the encoded batch, until it is sent
 	batchBytes    int        // the size of the batch that is built or sent
 	bytesUnderWay *int       // the counter that includes batchBytes: dispatcher.firstAttemptBytes or dispatcher.retryBytes
-	builtMS       int64      // when the batch was built; its copies have this timestamp
+	builtMS       int64      // when the batch was built; its records have this timestamp
 	// awaitedHighWatermark must be reached before the open batch is sent. It is 0 until the batch's opening is in the log.
 	awaitedHighWatermark int64
-	// queueLenAtSend is the queue's length when the last Send began. If the target turns out not to exist, only that many copies
-	// are rejected.
+	// queueLenAtSend is the queue's length when the last Send began. If the target turns out not to exist, only that many
+	// records are rejected.
 	queueLenAtSend int
 
-	// The target has not taken the first rejectedCount copies of the queue. They normally go to the topic for failed records.
+	// The target has not taken the first rejectedCount records of the queue. They normally go to the failed topic.
 	rejectedCount int
 	rejectReason  Outcome
 
-	// A refused copy is stuck if it cannot go to that topic, for example because that is the topic that has refused it. It stays in
-	// its queue, and other copies overtake it.
+	// A refused record is stuck if it cannot go to that topic, for example because that is the topic that has refused it. It stays
+	// in its queue, and other records overtake it.
 	stuck             map[state.Copy]bool
-	failedOnStuckCopy bool  // the last attempt has failed only because of a stuck copy
-	stuckSize         int32 // the size of that copy
+	failedOnStuckCopy bool  // the last attempt has failed only because of a stuck record
+	stuckSize         int32 // the size of that record
 
 	maxBytes, maxCopies int // the current limits of a batch; they shrink after a refusal
 	batchesSinceResize  int // the batches that were written since maxBytes changed
 
-	err            error // the error of the last attempt
+	err            error
 	failingSinceMS int64
 	backoff        time.Duration
 	retryAtMS      int64 // when the back-off ends
 }
 
-// takeSequence returns the producer id, epoch and sequence number for a new batch of count copies. ok is
-// false if the lane has used up its epochs and needs a new producer id.
+// takeSequence returns the producer id, epoch and sequence number for a new batch of count records. ok is false if the lane has
+// used up its epochs and needs a new producer id.
 func (l *lane) takeSequence(producerID int64, count int) (b state.Batch, ok bool) {
 	if l.next.ProducerID != producerID {
 		l.next = state.Batch{ProducerID: producerID}
@@ -85,17 +81,17 @@ func (l *lane) restart() {
 	l.next.Sequence = 0
 }
 
-// blameTarget notes that the last failure concerns the whole target, and not just particular copies.
+// blameTarget notes that the last failure concerns the whole target, and not just particular records.
 func (l *lane) blameTarget() { l.failedOnStuckCopy = false }
 
-// wouldAccept guesses whether the target of a failing lane would accept a new copy of the given size.
+// wouldAccept guesses whether the target of a failing lane would accept a new record of the given size.
 func (l *lane) wouldAccept(size int32) bool {
 	if !l.failedOnStuckCopy {
 		return false // the failure concerns the whole target
 	}
-	// If the target has objected to the stuck copy's contents, another copy is probably fine. If it has objected to the size,
-	// a much smaller copy is.
-	contentsWereAtFault := l.rejectReason == Refused // the other outcome that makes a copy stuck is TooLarge
+	// If the target has objected to the stuck record's contents, another record is probably fine. If it has objected to the
+	// size, a much smaller record is.
+	contentsWereAtFault := l.rejectReason == Refused // the other outcome that makes a record stuck is TooLarge
 	isMuchSmaller := size < l.stuckSize/2            // the lane does not know the target's limit, so leave a margin
 	return contentsWereAtFault || isMuchSmaller
 }

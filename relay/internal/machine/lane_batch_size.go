@@ -4,11 +4,11 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// A lane sends the queued copies of records to one target partition. This file chooses the size of its batches. They shrink when the
-// target refuses one, until the copies at fault are found, and grow again afterwards.
+// This file chooses the size of a lane's batches. They shrink when the target refuses one, until the records at fault are found, and
+// grow again afterwards.
 
 const (
-	// maxBatchCopies limits the copies in a batch. The result of a batch changes the stored state of each of its copies, and
+	// maxBatchCopies limits the records in a batch. The result of a batch changes the stored state of each of its records, and
 	// these changes must fit into one control record.
 	maxBatchCopies = 4096
 	// regrowAfter is the number of written batches after which a lane tries larger ones again. The
@@ -16,9 +16,8 @@ const (
 	regrowAfter = 100
 )
 
-// batchSize returns how many of the first copies go into a new batch of at most maxBytes. A batch
-// has at least one copy, and never mixes stuck copies, which the target has refused before, with others.
-// overhead is added to the size of each copy.
+// batchSize returns how many of the first records go into a new batch of at most maxBytes. A batch has at least one record, and
+// never mixes stuck records, which the target has refused before, with others. overhead is added to the size of each record.
 func (l *lane) batchSize(copies []state.Copy, maxBytes, overhead int) (count int) {
 	size := 0
 	for _, c := range copies[:min(len(copies), l.maxCopies)] {
@@ -31,9 +30,9 @@ func (l *lane) batchSize(copies []state.Copy, maxBytes, overhead int) (count int
 	return count
 }
 
-// handleRefusal looks for the copies that made the target refuse a batch of count copies and the given bytes. If the copies at fault
-// are known to be at the front, it marks them as rejected, and lets batches grow again. Otherwise it makes the next batch smaller,
-// to find them. In this way the other copies still get through, in order.
+// handleRefusal looks for the records that made the target refuse a batch of count records and the given bytes. If the records at
+// fault are known to be at the front, it marks them as rejected, and lets batches grow again. Otherwise it makes the next batch
+// smaller, to find them. In this way the other records still get through, in order.
 func (l *lane) handleRefusal(r Result, count, bytes int) {
 	l.rejectReason = r.Outcome
 	l.rejectedCount = countLeadingFaults(r.Invalid, count)
@@ -45,16 +44,16 @@ func (l *lane) handleRefusal(r Result, count, bytes int) {
 		l.batchesSinceResize = 0
 		l.maxCopies = count / 2
 	case len(r.Invalid) > 0 && r.Invalid[0] > 0 && int(r.Invalid[0]) < count:
-		l.maxCopies = int(r.Invalid[0]) // the next batch ends before the first copy at fault
-	default: // the target has not said which copy is at fault, so bisect
+		l.maxCopies = int(r.Invalid[0]) // the next batch ends before the first record at fault
+	default: // the target has not said which record is at fault, so bisect
 		l.maxCopies = count / 2
 	}
 }
 
-// countLeadingFaults returns how many copies at the front of a refused batch are known to be at fault. faultIndexes are those that
-// the target has named. For 0, 1, 5 the result is 2.
+// countLeadingFaults returns how many records at the front of a refused batch are known to be at fault. faultIndexes are those
+// that the target has named. For 0, 1, 5 the result is 2.
 func countLeadingFaults(faultIndexes []int32, batchCount int) int {
-	if batchCount == 1 { // the only copy must be at fault
+	if batchCount == 1 { // the only record must be at fault
 		return 1
 	}
 	n := 0

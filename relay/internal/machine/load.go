@@ -12,14 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// A relay partition holds the producers' records back while they are "pending", and then writes "copies" of them to other topics.
-// It keeps its state in its own log, in control batches between the producers' records. Two kinds have the state:
-//   - A step has the latest changes of the state.
-//   - A checkpoint has the whole state, and may consist of several batches.
-//
-// Each such batch also names the offset of the last complete checkpoint. The state lists the pending records, and the copies
-// that still have to be written to target partitions. It does not contain a record's bytes (its "payload"), but only their
-// offset in the log (Location).
+// Each step batch and each part of a checkpoint names the offset of the last complete checkpoint.
 
 // loaded is the state that a new leader finds in its log.
 type loaded struct {
@@ -35,7 +28,7 @@ type loaded struct {
 
 	// These say what is missing because somebody has deleted the beginning of the log.
 	checkpointDeleted bool // the state is gone, and begins empty
-	lostCount         int  // the number of records and copies whose payloads are gone
+	lostCount         int  // the number of pending and queued records whose payloads are gone
 }
 
 // load replays the last complete checkpoint of the state, and the changes after it. It reads beyond
@@ -112,7 +105,7 @@ func (l *loaded) endOfLostSteps() int64 {
 	return 0
 }
 
-// doubtLostSteps begins a doubt if steps after the last one are lost, and these can have sent copies of the remaining records.
+// doubtLostSteps begins a doubt if steps after the last one are lost, and these can have forwarded the remaining records.
 func (l *loaded) doubtLostSteps(ctx context.Context, scan *scanner) error {
 	if l.endOfLostSteps() <= l.lastStep {
 		return nil
@@ -201,8 +194,8 @@ func (l *loaded) replay(ctx context.Context, scan *scanner) error {
 	})
 }
 
-// dropDeleted removes the records and copies whose payloads are gone. That happens only after a skip of damage, or after
-// DeleteRecords at a broker that does not know relay topics.
+// dropDeleted removes the pending and queued records whose payloads are gone. That happens only after a skip of damage, or
+// after DeleteRecords at a broker that does not know relay topics.
 func (l *loaded) dropDeleted(isGone func(location int64) bool) {
 	s := l.state
 	for slot, r := range s.Records.From(0) {
@@ -218,14 +211,14 @@ func (l *loaded) dropDeleted(isGone func(location int64) bool) {
 		}
 		kept := slices.DeleteFunc(slices.Clone(q.Copies), deleted)
 		l.lostCount += len(q.Copies) - len(kept)
-		// A queue can only be shortened at its front. So empty it, and push the kept copies again.
+		// A queue can only be shortened at its front. So empty it, and push the kept records again.
 		s.Queues.Pop(q, len(q.Copies))
 		for _, c := range kept {
 			s.Queues.Push(q.Target, c)
 		}
 	}
 	if l.lostCount > 0 {
-		s.Queues.ForgetNames() // if no copy is left, this clears the table of the target topics' names
+		s.Queues.ForgetNames() // if no record is left, this clears the table of the target topics' names
 		// The state has collected these removals as operations for the next step, but they might not fit into one step. Discard
 		// the operations. The caller of load writes a checkpoint instead.
 		s.TakeOperations()

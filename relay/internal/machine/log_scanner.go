@@ -7,8 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// A relay partition stores its state in its own log, in control batches: now and then a checkpoint of the whole state, and in between
-// the changes. This file reads the log for a new leader that loads the state.
+// This file reads the log for a new leader that loads the state.
 
 // scanner reads ranges of the log with one buffer.
 type scanner struct {

@@ -8,7 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// Machine is the leader of one relay partition: it holds records back, and passes them on to other topics. [Machine.Step] does the work.
+// Machine is the leader of one relay partition. [Machine.Step] does the work.
 //
 // It is not safe for concurrent use. After an error it is unusable, because its state may be ahead of the log: load a new one.
 type Machine struct {
@@ -16,17 +16,17 @@ type Machine struct {
 	settings   func() (*relayconfig.Settings, error)
 	pressure   func(growth int64) Pressure
 	state      *state.State
-	journal    *journal    // appends the changes of the state, and checkpoints of all of it, to the log
-	payloads   *payloads   // reads the contents of records from the log
-	router     *router     // queues a copy of a record for each of its target partitions
-	dedup      *dedup      // drops duplicates
-	intake     *intake     // reads the new records of producers
-	timers     *timers     // acts on the held records that are due
-	dispatcher *dispatcher // sends the queued copies
-	cleaner    *cleaner    // frees old segments
+	journal    *journal
+	payloads   *payloads
+	router     *router
+	dedup      *dedup
+	intake     *intake
+	timers     *timers
+	dispatcher *dispatcher
+	cleaner    *cleaner
 
-	// Lost is the number of pending records and copies that Load dropped, because somebody else has
-	// deleted or skipped their payloads. It is −1 if the checkpoint was deleted, too.
+	// Lost is the number of pending and queued records that Load dropped, because somebody else has deleted or skipped their
+	// payloads. It is −1 if the checkpoint was deleted, too.
 	Lost int
 }
 

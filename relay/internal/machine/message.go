@@ -9,9 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// This file reads single records from the batches of a relay partition. A relay keeps the records of producers until they are due,
-// and then copies them to other topics. It may append a waiting record again, so that the original batch is no longer needed. The
-// record is then wrapped in a "move": a record of a control batch, whose value contains the producer's record.
+// This file reads single records from the batches of a relay partition. A record that was moved is wrapped in a record of a
+// control batch, whose value contains the producer's record.
 //
 // The memory for large or decompressed records is limited, and must be reserved first. The callback named reserve does that: it
 // waits until the caller is allowed to hold the given number of bytes. Reservations end with the state machine's current Step.

@@ -6,34 +6,29 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// The cleaner of a relay partition wants to delete the log below c.newStartOffset. This file "moves" the payloads out of that part. A
-// payload is the bytes of a record that the relay still needs, and its "location" is its offset.
+// The cleaner of a relay partition wants to delete the log below c.newStartOffset. This file moves the payloads out of that part.
 //
 // For a move, the journal, which does all the relay's writes to the log, appends the payload again. Then the state gets the new
-// location, through the method Move of one of these:
+// location, through Records.Move or Queues.Move.
 //
-//   - state.Records has the records that wait for a decision or a due time. A slot is an index in that table.
-//   - state.Queues has a queue of "copies" for each target partition. A copy is a record on its way to that target.
-//
-// The work is spread over many Steps of the relay's state machine.
+// The work is spread over many Steps.
 
 // scanSlots is the number of records that the cleaner looks at in one Step.
 const scanSlots = 1 << 16
 
-// movePass is one scan for payloads below the new start offset. It visits all waiting records, and
-// then all queued copies.
+// movePass is one scan for payloads below the new start offset. It visits all waiting records, and then all queued records.
 type movePass struct {
 	slot        state.Slot // the next record
 	recordsDone bool
 	queues      []*state.Queue // the queues that remain to be visited
-	// nextCopy numbers the next copy of queues[0]. The numbers count from the first copy that the queue has ever had, because copies
-	// may leave its front between two Steps. The index in Queue.Copies is nextCopy minus Queue.Popped.
+	// nextCopy numbers the next record of queues[0]. The numbers count from the first record that the queue has ever had, because
+	// records may leave its front between two Steps. The index in Queue.Copies is nextCopy minus Queue.Popped.
 	nextCopy      int
-	newLocations  map[int64]int64 // the new location of each moved payload that several copies share, by old location
+	newLocations  map[int64]int64 // the new location of each moved payload that several queued records share, by old location
 	foundTooLarge bool            // a payload does not fit into a control batch, so it cannot be moved
 }
 
-// continuePass does the next part of a pass, or begins one. Between two parts, a waiting record can become a queued copy, and a copy
+// continuePass does the next part of a pass, or begins one. Between two parts, a waiting record can become a queued record, and that
 // can change its queue. The pass can miss such a payload. But the cleaner makes passes until no payload is left below
 // c.newStartOffset.
 func (c *cleaner) continuePass(nowMS int64) error {
@@ -46,7 +41,6 @@ func (c *cleaner) continuePass(nowMS int64) error {
 	if len(c.pass.queues) > 0 {
 		return c.moveCopies(nowMS)
 	}
-	// The pass is complete.
 	if c.pass.foundTooLarge { // the segments cannot be freed
 		c.phase = idle
 		c.backOff(nowMS)
@@ -90,7 +84,7 @@ func (c *cleaner) moveRecords(nowMS int64) (err error) {
 			p.recordsDone = false
 			break
 		}
-		payload := state.Copy{Location: r.Location, Size: r.Size} // the record is no copy, but collect reads both alike
+		payload := state.Copy{Location: r.Location, Size: r.Size} // the record is not queued, but collect reads both kinds alike
 		var isCollected bool
 		messages, isCollected, err = c.collect(messages, payload)
 		if err != nil {
@@ -107,17 +101,17 @@ func (c *cleaner) moveRecords(nowMS int64) (err error) {
 	return c.journal.appendAgain(messages, nowMS, func(i int, location int64) { c.state.Records.Move(slots[i], location) })
 }
 
-// moveCopies is like moveRecords, for the copies in the first remaining queue. A payload that several copies share is written
-// only once. The further copies just get its new location.
+// moveCopies is like moveRecords, for the records in the first remaining queue. A payload that several queued records share is
+// written only once. The further records just get its new location.
 func (c *cleaner) moveCopies(nowMS int64) (err error) {
 	var messages []message
-	var indexes []int // for each message, the index of its copy in the queue
+	var indexes []int // for each message, the index of its record in the queue
 	p := c.pass
 	queues := &c.state.Queues
 	q := p.queues[0]
 	i := max(p.nextCopy-q.Popped, 0)
 	for budget := c.limits.WorkBytes; i < len(q.Copies) && budget > 0; i++ {
-		budget -= state.CopyBytes // a copy that need not be moved costs something too, so that the scan is limited
+		budget -= state.CopyBytes // a record that need not be moved costs something too, so that the scan is limited
 		if location, wasMoved := p.newLocations[q.Copies[i].Location]; wasMoved {
 			queues.Move(q, i, location)
 			// Save the changes of the state before they get too large for one record of the log.

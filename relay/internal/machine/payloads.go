@@ -7,8 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// A relay holds records back, and later copies them to other topics. Its state has only the offset of each record, which it calls
-// the "location". This file reads the records themselves from the log, through a cache of decompressed batches.
+// This file reads records from the log, through a cache of decompressed batches.
 //
 // A record that was read, a message, stays valid until the end of the current call of Machine.Step.
 
@@ -42,8 +41,8 @@ func (p *payloads) read(location int64, m *message) error {
 	return err
 }
 
-// readCopy reads the record of a copy (which waits to be written to a target partition) into m. It tolerates a damaged
-// batch for a copy of the kind Invalid, because the damage can be the very reason why the relay has rejected the record.
+// readCopy reads the original of a queued record into m. It tolerates a damaged batch for the kind Invalid, because the damage
+// can be the very reason why the relay has rejected the record.
 func (p *payloads) readCopy(c state.Copy, m *message) error {
 	if c.Kind() == state.Invalid {
 		return p.readEvenIfDamaged(c.Location, m)

@@ -9,8 +9,9 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// repairer makes the state agree with what an inspection has found in a target. Lost copies return to the front of the queue, and
-// queued copies that the target has leave it. The queue and the receipts change together, so a new leader has all of a repair or none.
+// repairer makes the state agree with what an inspection has found in a target. Lost records return to the front of the queue, and
+// queued records that the target has leave it. The queue and the receipts change together, so a new leader has all of a repair or
+// none.
 type repairer struct {
 	limits  Limits
 	state   *state.State
@@ -24,13 +25,13 @@ type repairer struct {
 // repair is the plan for one target.
 type repair struct {
 	newest  state.Link      // the newest receipt that is beyond suspicion
-	present []state.Written // the copies that the target has, and that need a new receipt
-	resent  []state.Written // the copies that it has lost
-	queued  []state.Copy    // the queued copies that it lacks
-	found   int             // the number of the other queued copies
+	present []state.Written // the records that the target has, and that need a new receipt
+	resent  []state.Written // the records that it has lost
+	queued  []state.Copy    // the queued records that it lacks
+	found   int             // the number of the other queued records
 	// keepsOpenBatch means that the open batch can be repeated as it is.
 	keepsOpenBatch bool
-	loss           Loss // To is 0 if all lost copies can be sent again
+	loss           Loss // To is 0 if all lost records can be sent again
 }
 
 // apply acts on the finding of a lane. If isDone is false, the lane waits until the caller has recorded a loss.
@@ -94,8 +95,8 @@ func (r *repairer) plan(l *lane, f *Finding, nowMS int64) (*repair, error) {
 // errRefusalToCome asks for a later inspection.
 var errRefusalToCome = errors.New("it has failed copies of records that still wait for their targets")
 
-// checkRefusals fails with errRefusalToCome if a lost step has written a failed copy, and the target at fault has not refused
-// the record again yet. Only then is the failed copy queued, so that it can be taken out.
+// checkRefusals fails with errRefusalToCome if a lost step has written a failed record, and the target at fault has not refused
+// the record again yet. Only then is the failed record queued, so that it can be taken out.
 func (r *repairer) checkRefusals(f *Finding) error {
 	if f.SinceMS == 0 {
 		return nil
@@ -128,7 +129,7 @@ func (r *repairer) checkRefusals(f *Finding) error {
 	return nil
 }
 
-// planReceipts finds the copies that lie beyond the end of their leader epoch. They are not certainly lost: if this broker has
+// planReceipts finds the records that lie beyond the end of their leader epoch. They are not certainly lost: if this broker has
 // learned of a new epoch late, their receipts name the previous one.
 func (r *repairer) planReceipts(p *repair, chain *state.Chain, f *Finding) error {
 	start, err := r.cleaner.safeStart()
@@ -175,14 +176,14 @@ func (p *repair) noteLoss(f *Finding, end int64) {
 	p.loss = Loss{Target: f.Target, From: f.EpochEnd, To: max(p.loss.To, end)}
 }
 
-// planQueue finds the queued copies that the target has. Without lost steps, only those of the open batch can be there.
+// planQueue finds the queued records that the target has. Without lost steps, only those of the open batch can be there.
 func (r *repairer) planQueue(p *repair, q *state.Queue, f *Finding) error {
 	candidates := q.Open.Count
 	if f.SinceMS > 0 {
 		candidates = len(q.Copies)
 	}
 	for i, c := range q.Copies {
-		// A missing copy may have been compacted away. Its successors must then follow it again, or it would replace them.
+		// A missing record may have been compacted away. Its successors must then follow it again, or it would replace them.
 		mustFollow := f.hasHoles && len(p.queued) > 0
 		if i >= candidates || mustFollow {
 			p.queued = append(p.queued, q.Copies[i:]...)
@@ -204,7 +205,7 @@ func (r *repairer) planQueue(p *repair, q *state.Queue, f *Finding) error {
 	return nil
 }
 
-// lookUp adds a copy to p.present if the target has it.
+// lookUp adds a record to p.present if the target has it.
 func (r *repairer) lookUp(p *repair, f *Finding, w state.Written) (isPresent bool, err error) {
 	if len(f.offsets) == 0 {
 		return false, nil
@@ -267,5 +268,5 @@ func (r *repairer) replaceQueue(l *lane, p *repair) {
 	if p.keepsOpenBatch && open.Count > 0 {
 		queues.SetOpenBatch(queues.Get(l.target), open)
 	}
-	l.rejectedCount = 0 // other copies are at the front now
+	l.rejectedCount = 0 // other records are at the front now
 }

@@ -8,33 +8,23 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// This file reports the state of Machine, the state machine of one partition of a relay topic. The relay passes each record
-// of that topic on, by writing "copies" of it to target partitions. A record is pending until then, in one of three ways:
-//
-//   - A half message is a record that waits for its producer's decision to commit it or to roll it back. A check is a
-//     message that asks the application for that decision.
-//   - A timer is a record that waits for its due time.
-//   - A ready record has its copies in queues, one queue for each target partition. A queue is blocked while its writes fail.
-//
-// The Machine stores its state in the partition's own log, as control records between the producers' records.
-
 // Counts are those statistics of a partition that are cheap to get after each call of Machine.Step.
 type Counts struct {
 	Undecided  int64 // half messages that wait for a decision
 	Unanswered int64 // undecided half messages with more than one check
 	Waiting    int64 // timers that wait for their due time
 	WithoutID  int64 // timers without the header relay.id
-	Ready      int64 // records that have unwritten copies
+	Ready      int64 // records that are still queued for a target
 	// HandledOffsets counts the offsets that need no more reading: all below the read position, and the Machine's control records
 	// above it. The log end offset minus HandledOffsets is thus the number of unread records of producers.
 	HandledOffsets int64
-	Memory         int64 // bytes of pending records, copies and ids
+	Memory         int64 // bytes of pending records, queues and ids
 	Cached         int64 // bytes of record contents in the cache
 	// OverdueFromMS is the earliest time at which a pending record is due, or at which a queue became blocked. It is 0 if there is
 	// neither. Once that time has passed, the partition counts as overdue.
 	OverdueFromMS int64
-	// CopiesByKind counts the written copies by their kind, which says why a copy was made. Only the kinds with an ErrorName are
-	// failures, such as the copy of a record that matches no route. Report shows only those kinds.
+	// CopiesByKind counts the written records by their kind, which says why a record was forwarded. Only the kinds with an
+	// ErrorName are failures, such as that of a record that matches no route. Report shows only those kinds.
 	CopiesByKind [state.Kinds]int64
 	// DedupIDs is the number of ids that are remembered for deduplication. Duplicates counts the
 	// records that were dropped as duplicates since this broker loaded the partition.
@@ -91,7 +81,7 @@ func (m *Machine) Counts() Counts {
 	if _, r, ok := s.Records.Next(); ok { // the timer or half message that is due first
 		c.OverdueFromMS = max(r.Due, 1) // 0 would mean that nothing is due
 	}
-	for l := range m.dispatcher.failing { // l is the lane of a blocked queue: the state of the attempts to send it
+	for l := range m.dispatcher.failing {
 		if c.OverdueFromMS == 0 || l.failingSinceMS < c.OverdueFromMS {
 			c.OverdueFromMS = l.failingSinceMS
 		}

@@ -8,16 +8,14 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// A relay topic passes its records on to target topics. Each of its routes has a target topic and a condition. A record that no
-// route matches goes to the alternate topic, or else to the "failed topic", which collects what cannot be passed on.
+// A record that no route matches goes to the alternate topic, or else to the failed topic.
 //
-// Each target partition has a queue of copies, and a copy is a reference to a record in the relay's log. While the partitions of
-// a topic are unknown, its copies wait in one queue with the partition state.Unassigned. A Step is one piece of work of the
-// relay's state machine.
+// A target partition's queue has references to records in the relay's log. While the partitions of a topic are unknown, its
+// records wait in one queue with the partition state.Unassigned.
 //
-// A copy has a kind, which says why it was made. Some kinds also store a number with details.
+// A queued record has a kind, which says why it is forwarded. Some kinds also store a number with details.
 
-// router decides to which target partitions a record goes, and puts a copy into the queue of each.
+// router decides to which target partitions a record goes, and puts it into the queue of each.
 type router struct {
 	queues     *state.Queues
 	partitions func(topic string) int32 // returns the number of partitions, or 0 if it is unknown
@@ -30,7 +28,7 @@ type router struct {
 // lookup caches what the current Step has looked up for the target of a route.
 type lookup struct {
 	partitions int32        // the result of usablePartitionCount; valid if queue is set
-	queue      *state.Queue // the queue that got the last copy; nil before the first copy
+	queue      *state.Queue // the queue that got the last record; nil before the first record
 }
 
 func (r *router) setSettings(s *relayconfig.Settings) {
@@ -58,7 +56,7 @@ func (r *router) cost(size int32) int {
 	return int(size) + perRecord + r.routeBytes/4
 }
 
-// route queues a copy of a record for each route whose condition it meets. The conditions see the record and its routing key.
+// route queues a record for each route whose condition it meets. The conditions see the record and its routing key.
 func (r *router) route(m *message, routingKey []byte) {
 	r.subject.Set(routingKey, m.Record)
 	const noNumber = 0 // the kind Routed has no details
@@ -80,14 +78,14 @@ func (r *router) route(m *message, routingKey []byte) {
 	}
 }
 
-// pushCached queues a copy for the target of a route. It uses the route's cache to save map lookups.
+// pushCached queues a record for the target of a route. It uses the route's cache to save map lookups.
 func (r *router) pushCached(topic string, cache *lookup, m *message, c state.Copy) {
 	q := cache.queue
 	if q == nil {
 		cache.partitions = r.usablePartitionCount(topic)
 	}
 	target := r.choose(topic, cache.partitions, m)
-	// Reuse the last copy's queue if the partition is the same. A queue that has become empty is no longer valid.
+	// Reuse the last record's queue if the partition is the same. A queue that has become empty is no longer valid.
 	if q != nil && len(q.Copies) > 0 && q.Target.Partition == target.Partition {
 		r.queues.Append(q, c)
 	} else {
@@ -95,8 +93,7 @@ func (r *router) pushCached(topic string, cache *lookup, m *message, c state.Cop
 	}
 }
 
-// check queues a "check" of a half message, which is a record that waits for its producer's commit or rollback. The check is a
-// copy in the check topic, which asks the application for that decision. number counts the message's checks.
+// check queues a check of a half message. number counts the message's checks.
 func (r *router) check(m *message, number int) {
 	r.push(r.settings.CheckTopic, m, state.NewCopy(m.location, m.size(), state.Check, number))
 }
@@ -104,17 +101,17 @@ func (r *router) check(m *message, number int) {
 // noTargetAtFault tells router.fail that a record has failed by itself, and not because a target has refused it.
 const noTargetAtFault = ""
 
-// fail queues a copy for the failed topic. target is the topic that has not taken the record, or noTargetAtFault.
+// fail queues a record for the failed topic. target is the topic that has not taken the record, or noTargetAtFault.
 func (r *router) fail(m *message, why state.Kind, target string) {
-	targetNumber := 0 // a copy stores a number in place of the topic's name; 0 means none
+	targetNumber := 0 // a record stores a number in place of the topic's name; 0 means none
 	if target != noTargetAtFault {
 		targetNumber = r.queues.NameNumber(target)
 	}
 	r.push(r.settings.FailedTopic, m, state.NewCopy(m.location, m.size(), why, targetNumber))
 }
 
-// topicFor returns the topic in which a queued copy belongs now. A routed copy keeps the topic that it was queued for. Checks and
-// failed copies go to the topic that the settings name now, so that an operator can replace a broken topic.
+// topicFor returns the topic in which a queued record belongs now. A routed record keeps the topic that it was queued for. Checks
+// and failed records go to the topic that the settings name now, so that an operator can replace a broken topic.
 func (r *router) topicFor(c state.Copy, queuedFor string) string {
 	switch c.Kind() {
 	case state.Routed:
@@ -125,14 +122,14 @@ func (r *router) topicFor(c state.Copy, queuedFor string) string {
 	return r.settings.FailedTopic
 }
 
-// push chooses a partition of the topic, and puts the copy into its queue.
+// push chooses a partition of the topic, and puts c into its queue.
 func (r *router) push(topic string, m *message, c state.Copy) {
 	target := r.choose(topic, r.usablePartitionCount(topic), m)
 	r.queues.Push(target, c)
 }
 
-// usablePartitionCount returns the number of partitions that a new copy can go to. It is 0 while earlier
-// copies wait for the topic's partitions, so that the new one does not overtake them.
+// usablePartitionCount returns the number of partitions that a new record can go to. It is 0 while earlier records wait for the
+// topic's partitions, so that the new one does not overtake them.
 func (r *router) usablePartitionCount(topic string) int32 {
 	if r.queues.Get(protocol.TopicPartition{Topic: topic, Partition: state.Unassigned}) != nil {
 		return 0
@@ -140,9 +137,9 @@ func (r *router) usablePartitionCount(topic string) int32 {
 	return r.partitions(topic)
 }
 
-// choose returns the partition for a record. With a key, it is the one that Java's producer would
-// choose. Without a key it follows from the offset, so that a leader finds the copies of lost steps.
-// If partitions is 0, the result is state.Unassigned.
+// choose returns the partition for a record. With a key, it is the one that Java's producer would choose. Without a key it
+// follows from the offset, so that a leader finds the forwarded records of lost steps. If partitions is 0, the result is
+// state.Unassigned.
 func (r *router) choose(topic string, partitions int32, m *message) protocol.TopicPartition {
 	target := protocol.TopicPartition{Topic: topic, Partition: state.Unassigned}
 	switch n := uint32(partitions); {

@@ -5,9 +5,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// A relay topic passes its records on to partitions of other topics, its targets. The state machine of this package does no
-// network I/O. It returns a Send to its caller, which produces the batch and reports a Result.
-
 // Send asks the caller to produce a batch with acks=all. There is at most one Send for each target at
 // a time.
 type Send struct {
@@ -19,9 +16,7 @@ type Send struct {
 	// failing does not delay the other targets.
 	Retry bool
 	// Oversize allows the batch to exceed max.message.bytes of the target. It is set for a batch with a single record that could go
-	// nowhere else if it were refused. There are two such kinds of records:
-	//   - A record for the "failed topic", which collects what cannot be passed on.
-	//   - A "check", which asks an application to commit or roll back a record that the relay topic holds back.
+	// nowhere else if it were refused. That is a record for the failed topic, or a check.
 	Oversize bool
 	// Also has more targets for the same records. Each of them needs a Result of its own.
 	Also []Recipient
@@ -57,7 +52,7 @@ func (s *Send) Recipients() []Recipient {
 type Result struct {
 	Target  protocol.TopicPartition
 	Outcome Outcome
-	Offset  int64 // of the first copy, if the outcome is Written; −1 if the target has not named it
+	Offset  int64 // of the first record, if the outcome is Written; −1 if the target has not named it
 	Err     error // the reason, unless the outcome is Written
 	// Invalid has the indexes of the refused records in ascending order. It is empty if the target has not named them.
 	Invalid []int32

@@ -10,7 +10,8 @@ import (
 // says what they were:
 //
 //   - They may have had changes of the state, on which all later changes build. So a replay ends there, as if the rest of the log
-//     were a gap. The machine reads the later records again, and searches the targets for the copies that they already have.
+//     were a gap. The machine reads the later records again, and searches the targets for the forwarded records that they already
+//     have.
 //   - They may have had payloads. A load does not read those, so a Step finds out, and fails with a SkippedError. The next load drops
 //     what needs these payloads.
 

@@ -1,16 +1,8 @@
 package machine
 
-// A relay topic passes its records on to target partitions, as "copies". It can hold a record back first, for example until a due
-// time (a "timer"). This file drives the parts of the Machine that leads one relay partition:
-//
-//   - intake reads new records, and timers acts on those that are due.
-//   - dedup drops duplicates, router queues the copies, and dispatcher makes batches of them.
-//   - journal saves the state in the relay's log, and cleaner frees old segments.
-//   - payloads reads the contents of records, through a cache.
-
 // Effects is what the caller of Step must do.
 type Effects struct {
-	Sends       []Send       // batches of copies to write to their targets; report each result to Sent
+	Sends       []Send       // batches of forwarded records to write to their targets; report each result to Sent
 	Inspections []Inspection // report each result to Inspected
 	Losses      []Loss       // record each, and call LossRecorded
 	Repairs     []Repair     // for the broker's log
@@ -29,8 +21,8 @@ func (e *Effects) wakeAt(ms int64) {
 	}
 }
 
-// Step does a bounded amount of the relay's work. It queues a copy of each ready record for its target partitions, and builds batches
-// from the queues. A batch is sent only when the relay's own log has committed a note of it, so that a new leader repeats the same batch.
+// Step does a bounded amount of the relay's work. It queues each ready record for its target partitions, and builds batches from the
+// queues. A batch is sent only when the relay's own log has committed a note of it, so that a new leader repeats the same batch.
 func (m *Machine) Step(nowMS int64) (Effects, error) {
 	var e Effects
 	offsets, err := m.log.Offsets()
@@ -41,22 +33,22 @@ func (m *Machine) Step(nowMS int64) (Effects, error) {
 	if err := m.refreshSettings(); err != nil {
 		return e, err
 	}
-	m.cleaner.listSegments(nowMS) // notices new segments, in order to count the needed records in each
-	m.router.begin()              // forgets its lookups of targets, whose partitions may have changed
+	m.cleaner.listSegments(nowMS)
+	m.router.begin()
 	cachedBefore := m.payloads.cache.bytes()
 	if err := m.queueReadyRecords(offsets, nowMS, &e); err != nil {
 		return e, err
 	}
-	if err := m.dedup.forget(offsets.End, nowMS, &e); err != nil { // drops the old ids by which duplicates are recognised
+	if err := m.dedup.forget(offsets.End, nowMS, &e); err != nil {
 		return e, err
 	}
 	if err := m.dispatcher.openBatches(nowMS, &e); err != nil {
 		return e, err
 	}
-	if err := m.cleaner.work(nowMS, &e); err != nil { // empties old segments, and writes checkpoints
+	if err := m.cleaner.work(nowMS, &e); err != nil {
 		return e, err
 	}
-	if err := m.journal.saveAfterDelay(nowMS, &e); err != nil { // saves the changes whose delay is over
+	if err := m.journal.saveAfterDelay(nowMS, &e); err != nil {
 		return e, err
 	}
 	// Offsets fails if the leadership has ended. Its success therefore proves that the batches were
@@ -64,8 +56,8 @@ func (m *Machine) Step(nowMS int64) (Effects, error) {
 	if offsets, err = m.log.Offsets(); err != nil {
 		return e, err
 	}
-	m.dispatcher.release(offsets.Committed, nowMS, &e) // adds to e.Sends
-	m.cleaner.requestTrim(offsets, nowMS, &e)          // may set e.Trim
+	m.dispatcher.release(offsets.Committed, nowMS, &e)
+	m.cleaner.requestTrim(offsets, nowMS, &e)
 	m.freeMemory(cachedBefore, nowMS, &e)
 	return e, nil
 }
@@ -82,11 +74,12 @@ func (m *Machine) refreshSettings() error {
 	return nil
 }
 
-// queueReadyRecords reads new records, and fires the timers that are due. It pauses while copies pile up and memory is short.
+// queueReadyRecords reads new records, and fires the timers that are due. It pauses while the queues are long and memory is
+// short.
 func (m *Machine) queueReadyRecords(offsets Offsets, nowMS int64, e *Effects) error {
-	const noCacheGrowth = 0               // this Step has read nothing yet
-	exceeded := m.pressure(noCacheGrowth) // which memory limits of the broker are exceeded
-	// After a gap no copy leaves before all records are read, so that pause would never end.
+	const noCacheGrowth = 0 // this Step has read nothing yet
+	exceeded := m.pressure(noCacheGrowth)
+	// After a gap nothing is forwarded before all records are read, so that pause would never end.
 	if exceeded.Pending && m.state.Queues.CopyCount() >= manyCopies && !m.dispatcher.isCatchingUp(nowMS) {
 		e.wakeAt(nowMS + clockCheckIntervalMS) // see then whether the pressure has ended
 		return nil
@@ -107,6 +100,6 @@ func (m *Machine) freeMemory(cachedBefore int, nowMS int64, e *Effects) {
 	if m.payloads.cache.hasWastefulBatch || m.pressure(growth).Cached {
 		m.payloads.cache.shrink(m.state.Position) // keeps at most the batch with the next offset to read
 	}
-	m.router.end()               // drops its reference to the last record, so that the record's batch can be freed
+	m.router.end()
 	m.payloads.endStep(nowMS, e) // comes last, because it recycles buffers that this Step may have used
 }

@@ -5,14 +5,14 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// A relay topic holds records back, and later passes copies of them on to other topics. Each held record has a timer:
+// Each held record has a timer:
 //
 //   - A delayed record is passed on when it is due, unless its producer has cancelled it.
-//   - A half message waits for its producer's decision, a commit or a rollback. When it is due without one, the relay writes a
-//     "check", which asks for the decision. After the last check the message expires, and goes to the topic for failed records.
+//   - When a half message is due without a decision, the relay writes a check. After the last check the message expires, and goes to
+//     the failed topic.
 //
-// The relay's state machine works in Steps. In each Step it calls timers.begin, reads new records from its log, and calls timers.fire.
-// state.Position is the next offset to read. Timers fire only at "ticks", the multiples of Limits.TickMS.
+// Each Step calls timers.begin, reads new records from the log, and calls timers.fire. Timers fire only at "ticks", the multiples of
+// Limits.TickMS.
 
 // clockCheckIntervalMS limits the sleep of a partition with timers, so that it notices a jump of the clock.
 const clockCheckIntervalMS = 1000
@@ -28,12 +28,12 @@ const burstWaitTicks = 4
 type timers struct {
 	limits      Limits
 	state       *state.State
-	journal     *journal                            // saves the changes of state in the log
-	payloads    *payloads                           // reads records from the log, through a cache
-	router      *router                             // queues the copies for their topics
-	dedup       *dedup                              // drops duplicates, and hands the other records to router
-	wouldRefuse func(topic string, size int32) bool // reports whether a topic is unknown, or unlikely to take such a copy
-	backlog     func() int                          // returns the number of unwritten copies whose targets have not failed
+	journal     *journal
+	payloads    *payloads
+	router      *router
+	dedup       *dedup
+	wouldRefuse func(topic string, size int32) bool // reports whether a topic is unknown, or unlikely to take such a record
+	backlog     func() int                          // returns the number of unwritten records whose targets have not failed
 	// loadedEnd is the end of the log when the leadership began. The previous leader may have
 	// acknowledged that much, although the high watermark here is still lower.
 	loadedEnd int64
@@ -101,16 +101,17 @@ func (t *timers) wakeTimeFor(dueMS, nowMS int64) int64 {
 
 // cost returns how much of a Step's budget a record of this size has used. missedBytes is what its cache miss has read from the log.
 //
-// Misses count, because too many of them would push the Step's own records out of the cache before their copies are built. Half of
-// their bytes is enough, because the cache holds at least four times the default budget.
+// Misses count, because too many of them would push the Step's own records out of the cache before they are forwarded. Half of their
+// bytes is enough, because the cache holds at least four times the default budget.
 func (t *timers) cost(size int32, missedBytes int) int {
 	return t.router.cost(size) + missedBytes/2
 }
 
-// mustWaitForTargets reports whether a burst is making copies faster than the targets take them. The records of the queued copies
-// would then leave the cache before they are sent. The wait ends at the latest burstWaitMS after burstAtMS.
+// mustWaitForTargets reports whether a burst is queueing records faster than the targets take them. Their originals would then
+// leave the cache before they are sent. The wait ends at the latest burstWaitMS after burstAtMS.
 func (t *timers) mustWaitForTargets(nowMS int64) bool {
-	// Each copy can need a batch of its own in the cache. The cache begins to drop batches at generationBatches, so stay well below.
+	// Each record can need a batch of its own in the cache. The cache begins to drop batches at generationBatches, so stay well
+	// below.
 	const maxBacklog = generationBatches / 4
 	isInBurst := IsInPeriod(nowMS, t.burstAtMS, t.burstWaitMS())
 	return isInBurst && t.backlog() > maxBacklog
@@ -118,8 +119,8 @@ func (t *timers) mustWaitForTargets(nowMS int64) bool {
 
 func (t *timers) burstWaitMS() int64 { return burstWaitTicks * t.limits.TickMS }
 
-// act handles one record that is due. The record is a delayed one, or a half message (a record that waits for a commit or a
-// rollback). A half message whose check is still being written, in the stage Checking, is never due.
+// act handles one record that is due. The record is a delayed one, or a half message. A half message whose check is still being
+// written, in the stage Checking, is never due.
 func (t *timers) act(slot state.Slot, r state.Record, nowMS int64) error {
 	var m message
 	if err := t.payloads.read(r.Location, &m); err != nil {
@@ -131,15 +132,15 @@ func (t *timers) act(slot state.Slot, r state.Record, nowMS int64) error {
 	case r.Stage != state.Undecided: // a delayed record, or a half message that is committed
 		h, _ := header.Parse(m.Record) // the headers were validated when the relay first read the record
 		records.Remove(slot)
-		t.dedup.routeOrDropTimer(&m, &h, r.Due) // passes it on, unless it is a duplicate
+		t.dedup.routeOrDropTimer(&m, &h, r.Due)
 	case r.Checks < settings.CheckMax: // a half message that gets another check
 		r.Stage = state.Checking // once the check is in its topic, the record becomes Undecided again, with a new due time
 		r.Checks++
 		records.Update(slot, r)
 		t.router.check(&m, r.Checks)
 	case t.wouldRefuse(settings.FailedTopic, r.Size) || t.state.Receipts.Doubt.Exists():
-		// The half message should expire, but the topic for failed records cannot take it now, or a target may still prove
-		// a lost commit. It stays undecided, so a decision still counts.
+		// The half message should expire, but the failed topic cannot take it now, or a target may still prove a lost commit.
+		// It stays undecided, so a decision still counts.
 		r.Due = nowMS + settings.Backoff(r.Checks)
 		records.Update(slot, r)
 	default:

@@ -5,10 +5,10 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// A copy in a target shows what became of its record, also if the log has lost that step. For example, it proves a lost commit.
-// This file brings the pending records up to those facts.
+// A forwarded record in a target shows what became of its original, also if the log has lost that step. For example, it proves
+// a lost commit. This file brings the pending records up to those facts.
 
-// progress is what the copies in one target say about a record.
+// progress is what the forwarded records in one target say about an original.
 type progress struct {
 	wasReady, hasExpired bool
 	checks               int
@@ -35,7 +35,8 @@ func progressIn(f *Finding) map[int64]progress {
 	return bySource
 }
 
-// catchUpWith changes the pending records of which a target has copies. It queues these copies too, and the caller takes them out.
+// catchUpWith changes the pending records that a target shows to have been forwarded. It queues them for that target too, and the
+// caller takes them out.
 func (t *timers) catchUpWith(f *Finding, nowMS int64) error {
 	bySource := progressIn(f)
 	if len(bySource) == 0 {

@@ -2,17 +2,8 @@ package state
 
 import "iter"
 
-// A relay passes the records of a partition on to target topics. Its State has these parts:
-//
-//   - Records is a table of the pending records, which wait for a timer or a decision. A slot is an index in that table.
-//   - History has the latest decisions about such records, such as commit or rollback.
-//   - Queues has a queue for each target partition, with the copies of records that are not written there yet.
-//   - Window has the deduplication ids of the records that were recently passed on.
-//   - Position is the offset of the next record to read.
-//
-// A checkpoint is a list of operations (operations.go) that rebuilds the whole state. Each method of encoder writes one
-// operation. A checkpoint has three sections: the head, the deduplication ids (Window.Checkpoint), and the pending records. A
-// section is written in "parts" of limited size.
+// Each method of encoder writes one operation (operations.go). A checkpoint has three sections: the head, the deduplication ids
+// (Window.Checkpoint), and the pending records. A section is written in "parts" of limited size.
 
 // CheckpointBytes estimates the size of a checkpoint.
 func (s *State) CheckpointBytes() int64 {

@@ -1,11 +1,11 @@
 package state
 
-// copyCounts counts, for each record of a relay partition, how many copies of it still wait to be sent. A record gets one copy
-// for each route that it matches. It is identified by its "location", which is its log offset.
+// copyCounts counts, for each record of a relay partition, in how many queues it still waits. A record is queued once for each
+// route that it matches. It is identified by its location.
 //
-// Copies usually come and go in the order of the log, so most calls are for a location near the previous one. The counts of
-// groupSize neighbouring locations therefore form a group, which is one entry of the map. The group that was used last, the
-// "current" one, is kept outside the map. Most calls then need no map access.
+// Queued records usually come and go in the order of the log, so most calls are for a location near the previous one. The
+// counts of groupSize neighbouring locations therefore form a group, which is one entry of the map. The group that was used
+// last, the "current" one, is kept outside the map. Most calls then need no map access.
 type copyCounts struct {
 	groups map[int64]countGroup // by location / groupSize
 	peak   int                  // the largest len(groups) so far
@@ -13,7 +13,7 @@ type copyCounts struct {
 	key   int64      // the key of the current group
 	group countGroup // the current group; groups[key] is out of date
 
-	len int // the number of locations with copies
+	len int // the number of locations that are queued
 }
 
 // countGroup has the counts of neighbouring locations. 16 bits are enough, because a topic has far
@@ -22,7 +22,7 @@ type countGroup [groupSize]uint16
 
 const groupSize = 8
 
-// get returns the count of a location, which is 0 if it has no copies.
+// get returns the count of a location, which is 0 if it is in no queue.
 func (c *copyCounts) get(location int64) uint16 { return *c.at(location) }
 
 // at returns a pointer to the count of a location. The pointer is valid until the next call.
@@ -45,7 +45,7 @@ func (c *copyCounts) switchTo(key int64) {
 	c.group = c.groups[key]
 }
 
-// add counts a copy, and reports whether it is the first one of its location.
+// add counts an entry of a queue, and reports whether it is the first one for its location.
 func (c *copyCounts) add(location int64) (first bool) {
 	n := c.at(location)
 	*n++
@@ -55,7 +55,7 @@ func (c *copyCounts) add(location int64) (first bool) {
 	return *n == 1
 }
 
-// remove reverses an add, and reports whether that was the last copy of its location.
+// remove reverses an add, and reports whether that was the last entry for its location.
 func (c *copyCounts) remove(location int64) (last bool) {
 	n := c.at(location)
 	*n--
@@ -63,7 +63,7 @@ func (c *copyCounts) remove(location int64) (last bool) {
 		return false
 	}
 	c.len--
-	// A Go map keeps its memory when entries are deleted. Replace a map that has been large, once no copy is left.
+	// A Go map keeps its memory when entries are deleted. Replace a map that has been large, once nothing is queued.
 	const largeMap = 1 << 13
 	if c.len == 0 && c.peak > largeMap {
 		c.groups = map[int64]countGroup{}

@@ -1,8 +1,5 @@
 package state
 
-// A relay partition keeps records until it passes them on. A "half message" is such a record that waits for its producer's commit
-// or rollback, and expires without one. A producer can also cancel any waiting record. These four events are "decisions".
-
 // historySize is the number of decisions that a partition remembers.
 const historySize = 100_000
 

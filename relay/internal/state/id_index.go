@@ -6,8 +6,6 @@ import (
 	"math/bits"
 )
 
-// The relay holds records back until they are due. It keeps them in a table, and a Slot is an index into that table.
-
 // idIndex maps the id of a record in the table to its slot. A Go map would take 20 to 40
 // bytes for each id. This index takes 5 to 11, because it stores only slots and reads the ids from
 // the table.

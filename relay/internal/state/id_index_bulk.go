@@ -4,8 +4,7 @@ import (
 	"slices"
 )
 
-// An idIndex is a sharded hash table that maps the id of a held record to its slot in the relay's table of records. This file fills
-// the index with many ids at once: after a load, and when a shard changes its size.
+// This file fills an idIndex with many ids at once: after a load, and when a shard changes its size.
 
 // PrefetchGroup is the number of ids whose buckets are prefetched together. Among millions of ids,
 // nearly every access misses the processor's cache. Prefetching lets those misses overlap, whereas

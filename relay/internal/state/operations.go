@@ -4,19 +4,16 @@ import (
 	"encoding/binary"
 )
 
-// The leader of a relay partition holds the producers' records back until they are due, and then copies them to other topics. This
-// file encodes the changes of its state as operations. The leader appends the operations to the partition's log
-// in control records, and the next leader rebuilds the state from them (replay.go).
+// This file encodes the changes of the state as operations. The leader appends the operations to the partition's log in control
+// records, and the next leader rebuilds the state from them (replay.go).
 //
 // An operation is one byte for its type, followed by the fields that are listed after the colon. Numbers are varints with zigzag
 // encoding, and an id has 12 bytes.
 const (
 	opPosition = iota + 1 // sets the next offset to read: offset
 
-	// These operations change the table of the records that wait, for their due time or for their producer to commit them. A slot is
-	// a place in that table. "Source" is the offset at which the producer appended a record, and "location" is the offset at which
-	// its bytes are now. A record's tag packs what the record waits for (Record.Stage), and how often the relay has
-	// asked the application for a decision (Record.Checks).
+	// These operations change the table of the records that wait. "Source" is the offset at which the producer appended a record. A
+	// record's tag packs Record.Stage and Record.Checks.
 	opPutRecord    // adds or replaces a record: slot, source, location − source, due, size, tag, then 0, or 1 and an id
 	opRemoveRecord // removes a record: slot
 	opMoveRecord   // says that a record's bytes were written again: slot, location
@@ -28,16 +25,16 @@ const (
 	opAddTopic     // gives a topic the next number, from 1 on: length of the name, bytes
 	opForgetTopics // frees all numbers: no fields
 
-	// These operations change the queues. Each target partition has a queue of the copies that must still be written to it. The field
-	// "queue" is two numbers: that of the topic, and the partition. A copy's tag packs its Kind, which says why it is written,
-	// and a number that depends on the Kind:
-	//   - For a check, which asks an application to commit or roll back a record, the number counts that record's checks.
-	//   - For a copy to the topic for failed records, the number stands for the target topic at fault, if any.
-	//   - For any other copy, the number is 0.
-	opPushCopy  // appends a copy to a queue: queue, location, size, tag
-	opOpenBatch // says that the first copies are being sent as a batch: queue, producer id, epoch, sequence, count
-	opPopCopies // removes the first copies: queue, count
-	opMoveCopy  // says that a copy's bytes were written again: queue, index, location
+	// These operations change the queues. The field "queue" is two numbers: that of the topic, and the partition. A queued record's
+	// tag packs its Kind, and a number that depends on the Kind:
+	//
+	//   - For a check, the number counts the half message's checks.
+	//   - For a record to the failed topic, the number stands for the target topic at fault, if any.
+	//   - For any other record, the number is 0.
+	opPushCopy  // appends a record to a queue: queue, location, size, tag
+	opOpenBatch // says that the first records are being sent as a batch: queue, producer id, epoch, sequence, count
+	opPopCopies // removes the first records: queue, count
+	opMoveCopy  // says that a record's bytes were written again: queue, index, location
 
 	// These operations change the deduplication window, which has the recent deduplication ids, numbered consecutively. They need
 	// version 2 of the control records.

@@ -7,11 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// The leader of a relay partition forwards the partition's records to target topics. This file has the queues of copies. A
-// copy is a record that has yet to be written to one target partition.
-//
-// Each exported method that changes the queues also encodes the change as an operation, in Queues.ops. The operations are
-// appended to the partition's log, and the next leader replays them.
+// Each exported method that changes the queues also encodes the change as an operation, in Queues.ops.
 
 // Unassigned stands for the target partition while the partitions of the target topic are not known yet.
 const Unassigned int32 = -1
@@ -22,17 +18,17 @@ type Batch struct {
 	ProducerID int64
 	Epoch      int16
 	Sequence   int32
-	Count      int // the batch has the first Count copies of the queue; 0 if there is no batch
+	Count      int // the batch has the first Count records of the queue; 0 if there is no batch
 }
 
-// Queue has the unwritten copies for one target partition. Only the methods of Queues change it.
+// Queue has the unwritten records for one target partition. Only the methods of Queues change it.
 //
 // Invariant: 0 ≤ Open.Count ≤ len(Copies). An empty queue is removed, and never used again.
 type Queue struct {
 	Target protocol.TopicPartition
 	Copies []Copy
 	Open   Batch // the "open batch": the batch that is under way
-	Popped int   // copies that have left the queue since this process created it
+	Popped int   // records that have left the queue since this process created it
 
 	topicNumber int // Queues.NameNumber of Target.Topic
 }
@@ -40,33 +36,33 @@ type Queue struct {
 // Queues are the queues of all target partitions.
 type Queues struct {
 	ops   *encoder
-	usage *Usage // counts the payloads (the bytes of records in the log) that are still needed, so that their segments stay
+	usage *Usage // counts the payloads that are still needed, so that their segments stay
 
 	byTarget map[protocol.TopicPartition]*Queue
 	created  []protocol.TopicPartition // see TakeCreated
-	copies   int                       // the number of copies in all queues
-	// ready counts the copies of each record that is ready for delivery, by the record's location. Copies of the kind Check are not
-	// counted: they only ask a producer to commit or roll back a record, which is not ready until then.
+	copies   int                       // the number of records in all queues
+	// ready counts the entries in the queues for each ready record, by its location. Checks are not counted, because their half
+	// messages are not ready.
 	ready copyCounts
 
-	// Operations and copies refer to topics by numbers (topic_numbers.go).
+	// Operations and queued records refer to topics by numbers (topic_numbers.go).
 	names   []string
 	numbers map[string]int
 }
 
-// Get returns the queue of a target partition, or nil if it has no copies.
+// Get returns the queue of a target partition, or nil if it has no records.
 func (qs *Queues) Get(target protocol.TopicPartition) *Queue { return qs.byTarget[target] }
 
 // All iterates over the queues, in no order.
 func (qs *Queues) All() iter.Seq[*Queue] { return maps.Values(qs.byTarget) }
 
-// CopyCount returns the number of unwritten copies.
+// CopyCount returns the number of unwritten records.
 func (qs *Queues) CopyCount() int { return qs.copies }
 
-// Ready returns the number of records that are ready and have unwritten copies.
+// Ready returns the number of records that are ready and still queued for a target.
 func (qs *Queues) Ready() int { return qs.ready.len }
 
-// Shared reports whether several copies refer to this location. Checks do not count.
+// Shared reports whether several queued records refer to this location. Checks do not count.
 func (qs *Queues) Shared(location int64) bool { return qs.ready.get(location) > 1 }
 
 // TakeCreated returns the targets that have got a queue since the last call. The result is valid
@@ -77,7 +73,7 @@ func (qs *Queues) TakeCreated() []protocol.TopicPartition {
 	return created
 }
 
-// Push adds a copy at the end of a target's queue, and returns that queue.
+// Push adds a record at the end of a target's queue, and returns that queue.
 func (qs *Queues) Push(target protocol.TopicPartition, c Copy) *Queue {
 	q := qs.byTarget[target]
 	if q == nil {
@@ -96,16 +92,16 @@ func (qs *Queues) Append(q *Queue, c Copy) {
 	qs.link(c)
 }
 
-// SetOpenBatch records that the first copies of a queue are sent in the batch b.
+// SetOpenBatch notes that the first records of a queue are sent in the batch b.
 func (qs *Queues) SetOpenBatch(q *Queue, b Batch) {
 	qs.ops.openBatch(q, b)
 	q.Open = b
 }
 
-// AbortBatch records that the target has not taken the open batch. Its copies stay in the queue.
+// AbortBatch records that the target has not taken the open batch. Its records stay in the queue.
 func (qs *Queues) AbortBatch(q *Queue) { qs.SetOpenBatch(q, Batch{}) }
 
-// Pop removes the first n copies of a queue, and its open batch.
+// Pop removes the first n records of a queue, and its open batch.
 func (qs *Queues) Pop(q *Queue, n int) {
 	qs.ops.op(opPopCopies, int64(q.topicNumber), int64(q.Target.Partition), int64(n))
 	for _, c := range q.Copies[:n] {
@@ -114,7 +110,7 @@ func (qs *Queues) Pop(q *Queue, n int) {
 	qs.drop(q, n)
 }
 
-// Move records that the payload of the i-th copy of a queue is at a new offset. The cleaner writes old payloads to the end of
+// Move notes that the payload of the i-th record of a queue is at a new offset. The cleaner writes old payloads to the end of
 // the log again, so that their segments can be deleted.
 func (qs *Queues) Move(q *Queue, i int, location int64) {
 	qs.ops.op(opMoveCopy, int64(q.topicNumber), int64(q.Target.Partition), int64(i), location)
@@ -138,8 +134,8 @@ func (qs *Queues) drop(q *Queue, n int) {
 	}
 }
 
-// link counts a copy in qs.copies, qs.ready and qs.usage. A payload that several copies share is added to qs.usage only once,
-// with the first copy. Checks are not tracked in qs.ready, so each check adds its payload.
+// link counts a record in qs.copies, qs.ready and qs.usage. A payload that several queued records share is added to qs.usage
+// only once, with the first of them. Checks are not tracked in qs.ready, so each check adds its payload.
 func (qs *Queues) link(c Copy) {
 	qs.copies++
 	if c.Kind() != Check {

@@ -8,12 +8,14 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A target can lose copies that it has acknowledged. So each written batch gets a receipt, which lists its copies and their offsets
-// in the target. The receipts are only in the relay's log. Each links to the previous one of its target, and the state has the newest link.
+// A target can lose forwarded records that it has acknowledged. So each written batch gets a receipt, which lists its forwarded records
+// and their offsets in the target. The receipts are only in the relay's log. Each links to the previous one of its target, and the state
+// has the newest link.
 
-// Receipts is what the state knows about written copies.
+// Receipts is what the state knows about written records.
 type Receipts struct {
-	// Doubt is set from a gap in the relay's own log until all targets have been searched for the copies of the lost steps.
+	// Doubt is set from a gap in the relay's own log until all targets have been searched for the forwarded records of the lost
+	// steps.
 	Doubt Doubt
 
 	ops        encoder // apart from the other operations, so that a broker without receipts can still replay those
@@ -23,7 +25,7 @@ type Receipts struct {
 	unsaved    []*Chain // their newest receipts are in ops
 	holds      []hold   // both fields ascend
 	keepMS     int64    // from the last call of HeldFrom
-	scratch    []byte   // for the copies of a receipt
+	scratch    []byte   // for the records of a receipt
 }
 
 // Chain leads to the receipts of one target partition. Only the methods of Receipts change it.
@@ -39,11 +41,11 @@ type Chain struct {
 // Link refers to a receipt.
 type Link struct {
 	Step  int64 // the offset of the step that has it
-	Epoch int32 // a leader epoch in which the target had its copies
-	End   int64 // the target's offset after its last copy; 0 if there is no receipt
+	Epoch int32 // a leader epoch in which the target had its records
+	End   int64 // the target's offset after its last record; 0 if there is no receipt
 }
 
-// Written is a copy on a receipt.
+// Written is a forwarded record on a receipt.
 type Written struct {
 	Offset   int64 // in the target
 	Location int64
@@ -51,14 +53,14 @@ type Written struct {
 	Label
 }
 
-// Label tells a copy from the other copies of its record in the same target.
+// Label tells apart the forwarded records of one original in the same target.
 type Label struct {
 	Kind    Kind
 	Check   int    // the number of a check
-	AtFault string // the topic that has not taken a failed copy
+	AtFault string // the topic that has not taken a failed record
 }
 
-// Doubt says that lost steps may have sent copies. Its zero value means that there is none.
+// Doubt says that lost steps may have forwarded records. Its zero value means that there is none.
 type Doubt struct {
 	GapEnd  int64 // the offset after the gap
 	SinceMS int64 // the lost steps have sent nothing earlier
@@ -76,7 +78,7 @@ const (
 	minHoldMS = 100
 )
 
-// LabelOf returns the label of a queued copy.
+// LabelOf returns the label of a queued record.
 func (qs *Queues) LabelOf(c Copy) Label {
 	if c.Kind() == Check {
 		return Label{Kind: Check, Check: c.CheckCount()}
@@ -85,7 +87,7 @@ func (qs *Queues) LabelOf(c Copy) Label {
 	return Label{Kind: c.Kind(), AtFault: atFault}
 }
 
-// CopyOf returns a copy that can be queued again.
+// CopyOf returns the entry with which a written record can be queued again.
 func (qs *Queues) CopyOf(w Written) Copy {
 	number := w.Check
 	if w.AtFault != "" {
@@ -126,7 +128,7 @@ func (rs *Receipts) NoteOpening(c *Chain, nowMS int64) {
 	c.OpenedMS = nowMS
 }
 
-// Add adds a receipt for copies, whose offsets ascend. A step can have only one receipt for each target.
+// Add adds a receipt for the given records, whose offsets ascend. A step can have only one receipt for each target.
 func (rs *Receipts) Add(c *Chain, epoch int32, copies []Written, nowMS int64) {
 	c.Newest = rs.encode(opReceipt, c, c.Newest, epoch, copies, nowMS)
 	rs.unsaved = append(rs.unsaved, c)

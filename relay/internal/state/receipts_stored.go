@@ -17,8 +17,8 @@ const (
 	opRemoveChain            // chain
 	opOpened                 // chain, time
 	// opReceipt adds a receipt, and makes it the newest: chain, link to the previous one, epoch, end, lowest location, length of the
-	// copies, copies. A copy has the distances from the previous copy's offset and location, its size and its tag. The tags number the
-	// topics at fault within the receipt, from 1 on. The first copy with a number is followed by the name: length, bytes.
+	// records, records. A record has the distances from the previous record's offset and location, its size and its tag. The tags
+	// number the topics at fault within the receipt, from 1 on. The first record with a number is followed by the name: length, bytes.
 	opReceipt
 	opPreparedReceipt // is like opReceipt, but changes no chain
 	opSetNewest       // chain, link
@@ -60,7 +60,7 @@ func (rs *Receipts) encode(op byte, c *Chain, previous Link, epoch int32, copies
 	return link
 }
 
-// appendLabel appends a copy's tag. names are the topics that have a number so far.
+// appendLabel appends a record's tag. names are the topics that have a number so far.
 func appendLabel(dst []byte, names []string, l Label) ([]byte, []string) {
 	if l.AtFault == "" {
 		return binary.AppendVarint(dst, int64(tagOf(uint8(l.Kind), l.Check))), names

@@ -2,10 +2,6 @@ package state
 
 import "crypto/sha256"
 
-// A relay topic passes its records on to other topics, but two kinds of records must wait first. A timer waits until its due time.
-// A half message waits until its producer commits it or rolls it back, with a later record that has the same header relay.id. This
-// file describes such a waiting record. A table keeps all those of a partition in memory.
-
 // ID is the hash of a relay.id. It has 96 bits, so that ids do not collide by chance. The zero value
 // means that a record has no id.
 type ID [12]byte
@@ -25,8 +21,7 @@ type Stage uint8
 const (
 	free Stage = iota // marks a place in the table that has no record
 
-	// Undecided is a half message that waits for its commit or rollback. At Due it expires, or gets
-	// its next check: a copy in the check topic that asks the application to decide.
+	// Undecided is a half message that waits for its commit or rollback. At Due it expires, or gets its next check.
 	Undecided
 	// Checking is a half message whose check is not written yet. It has no due time.
 	Checking

@@ -2,18 +2,14 @@ package state
 
 import "iter"
 
-// Records are the records that the leader of a relay partition holds back before it forwards them. A "timer" waits for its due
-// time. A "half message" waits for its producer's decision, commit or rollback. When a half message is due, the broker asks for
-// the decision with a "check". Until that check is written to the check topic, the record is in the stage Checking,
-// and has no due time.
-//
-// The bytes of a record stay in the partition's log. In their place, Records keeps their offset, which is the record's "location".
+// Records are the half messages and timers that wait. While a half message's check is not written to the check topic, the record
+// is in the stage Checking, and has no due time.
 //
 // Invariants: a record is in the schedule unless it is in the stage Checking. Every record with an id is in the index ids, and no
 // two have the same id.
 type Records struct {
-	ops   *encoder // encodes each change as an operation for the log; the next leader replays these operations
-	usage *Usage   // counts the locations that are still needed, so that their segments are not deleted
+	ops   *encoder
+	usage *Usage // counts the locations that are still needed, so that their segments are not deleted
 
 	table    table    // has the records; a Slot is a record's index in it
 	schedule schedule // a heap of slots, by due time

@@ -9,15 +9,14 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// The leader of a relay partition appends each change of its state to the log, as an operation. This file lets the next leader rebuild
-// the state from them. operations.go lists the operations and their fields.
+// This file lets a new leader rebuild the state from the stored operations. operations.go lists the operations and their fields.
 
 // Replay applies stored operations. It does not update the indexes, so call it only before Index, which builds them. After an
 // error the state is unusable.
 //
-// A replay begins with a checkpoint, a list of operations that builds the whole state from nothing. A checkpoint is written
-// in parts, with the operations of later changes in between. Such an operation may name a record that the replay has not seen
-// yet. It has no effect then, and a later part of the checkpoint has the record's final state.
+// A replay begins with a checkpoint. A checkpoint is written in parts, with the operations of later changes in between. Such an
+// operation may name a record that the replay has not seen yet. It has no effect then, and a later part of the checkpoint has
+// the record's final state.
 func (s *State) Replay(ops []byte) error {
 	d := &decoder{buf: ops}
 	for d.at < len(ops) {
@@ -38,7 +37,7 @@ var ErrMalformed = errors.New("malformed relay state")
 // allowed value for each field.
 type decoder struct {
 	buf []byte
-	at  int // the position of the next byte
+	at  int
 	bad bool
 }
 
@@ -125,7 +124,7 @@ func (d *decoder) entry() entry {
 	return e
 }
 
-// replay applies an operation to the queue of one target partition, which has the copies of records that it has yet to get.
+// replay applies an operation to the queue of one target partition.
 func (qs *Queues) replay(kind byte, d *decoder) {
 	topicNumber := int(d.number(1, int64(len(qs.names))))
 	partition := int32(d.number(int64(Unassigned), math.MaxInt32)) // Unassigned (−1): the topic's partitions are not known yet
@@ -147,7 +146,7 @@ func (qs *Queues) replay(kind byte, d *decoder) {
 		c := Copy{Location: d.offset(), Size: d.int32(), tag: d.tag()}
 		numberNamesTopic := c.Kind() != Check // the number in a check's tag counts the checks instead
 		unknownName := numberNamesTopic && c.tag.number() > len(qs.names)
-		unknownKind := c.Kind() >= Kinds // Kinds is how many kinds there are
+		unknownKind := c.Kind() >= Kinds
 		d.bad = d.bad || unknownKind || unknownName
 		q.Copies = append(q.Copies, c)
 	case opOpenBatch:

@@ -2,17 +2,10 @@ package state
 
 import "github.com/gracchus-mq/gracchus/protocol"
 
-// A relay partition copies its records to target partitions. A record is pending until all its copies are written.
-// Two kinds of records must wait first. A "half message" is undecided until its producer commits it or rolls it back. A "timer"
-// is waiting until its time comes. After that the record is ready, and its copies stand in the queues of their targets.
-//
-// Each change of the state is also encoded as an operation. The caller saves the operations in the log, and the next
-// leader replays them.
-
 // The memory that the state takes at most, in bytes.
 const (
 	RecordBytes = 64 // for each pending record
-	CopyBytes   = 16 // for each unwritten copy
+	CopyBytes   = 16 // for each unwritten record
 	DedupBytes  = 56 // for each id in the deduplication window
 )
 
@@ -23,10 +16,10 @@ type State struct {
 
 	Records  Records  // the half messages and timers that wait
 	History  History  // the latest decisions about such records
-	Queues   Queues   // the copies that wait to be written to their targets
+	Queues   Queues   // the records that wait to be written to their targets
 	Usage    Usage    // which parts of the log are still needed
 	Window   Window   // the ids for deduplication
-	Receipts Receipts // where the written copies are
+	Receipts Receipts // where the written records are
 
 	ops encoder // the operations that are not saved yet; the parts above add to it through pointers
 }
@@ -62,8 +55,7 @@ func (s *State) Index() {
 // Pending returns the number of undecided, waiting and ready records.
 func (s *State) Pending() int { return s.Records.Len() + s.Queues.Ready() }
 
-// Memory returns the bytes that are charged for the pending records, the copies and the
-// deduplication ids.
+// Memory returns the bytes that are charged for the pending records, the queues and the deduplication ids.
 func (s *State) Memory() int64 {
 	return RecordBytes*int64(s.Pending()) + CopyBytes*int64(s.Queues.CopyCount()) + DedupBytes*int64(s.Window.Len())
 }

@@ -1,7 +1,7 @@
 package state
 
-// The relay's stored operations and its queued copies of records refer to topics by numbers, which begin at 1. A change of the
-// numbering is itself stored as an operation (qs.ops), so that the next leader has the same numbers.
+// The relay's stored operations and its queued records refer to topics by numbers, which begin at 1. A change of the numbering
+// is itself stored as an operation (qs.ops), so that the next leader has the same numbers.
 
 // NameNumber returns the number that stands for a topic. It assigns the next free number to a topic that has none.
 func (qs *Queues) NameNumber(topic string) int {
@@ -19,7 +19,8 @@ func (qs *Queues) addName(topic string) {
 
 func (qs *Queues) topicName(number int) string { return qs.names[number-1] }
 
-// TargetAtFault returns, for a copy to the failed topic, the topic that has not taken the record. ok is false if none is at fault.
+// TargetAtFault returns, for a record for the failed topic, the topic that has not taken the record. ok is false if none is at
+// fault.
 func (qs *Queues) TargetAtFault(c Copy) (topic string, ok bool) {
 	if c.tag.number() == 0 {
 		return "", false
@@ -27,7 +28,8 @@ func (qs *Queues) TargetAtFault(c Copy) (topic string, ok bool) {
 	return qs.topicName(c.tag.number()), true
 }
 
-// ForgetNames frees the numbers of all topics. It does nothing while any copy is queued, because that copy may use a number.
+// ForgetNames frees the numbers of all topics. It does nothing while any record is queued, because that record may use a
+// number.
 func (qs *Queues) ForgetNames() {
 	if qs.copies == 0 && len(qs.names) > 0 {
 		qs.ops.op(opForgetTopics)

@@ -2,8 +2,7 @@ package state
 
 import "sort"
 
-// Usage counts, for each part of a relay topic's log, the payloads that are still needed. A payload is the content of a
-// record that the relay has yet to pass on, and its location is its offset in the log. The cleaner uses the counts to decide
+// Usage counts, for each part of a relay topic's log, the payloads that are still needed. The cleaner uses the counts to decide
 // which segments to delete. Usage exists only in memory.
 //
 // The parts are called zones. A zone usually is one segment. But Usage learns of a new segment with a delay, and until then it

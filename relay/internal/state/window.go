@@ -14,8 +14,8 @@ func DedupIDOf(id []byte) DedupID {
 // windowChunk is the number of entries in a chunk. A chunk has 16 KiB.
 const windowChunk = 512
 
-// Window is the deduplication window of a relay partition, which forwards records to other topics. It has the header
-// relay.dedup.id of each record that was forwarded recently, oldest first. It holds fewer than 2³¹ ids.
+// Window is the deduplication window of a relay partition. It has the header relay.dedup.id of each record that was forwarded
+// recently, oldest first. It holds fewer than 2³¹ ids.
 //
 // The ids are numbered consecutively: w.first is the number of the oldest id, and w.next is the number that the next id gets. Their
 // entries are stored in arrays of a fixed size, the chunks. chunks[0] contains the entry of the oldest id.

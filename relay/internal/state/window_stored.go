@@ -6,14 +6,8 @@ import (
 	"slices"
 )
 
-// The deduplication window (window.go) has the ids of the records that a relay partition has passed on recently. The ids are
-// numbered consecutively, and the window has the numbers from w.first up to, but not including, w.next. It keeps them in
-// chunks of windowChunk entries.
-//
-// This file stores the window as operations in the partition's log, and rebuilds it from them (a "replay"). A checkpoint is a
-// list of operations that builds the whole window from nothing.
+// This file stores the deduplication window (window.go) as operations in the partition's log, and rebuilds it from them.
 
-// addDedupID encodes that an id with the given number was added to the window.
 func (e *encoder) addDedupID(number int64, entry windowEntry) {
 	e.op(opAddDedupID, number, entry.timeMS)
 	e.buf = append(e.buf, entry.id[:]...)
@@ -32,7 +26,7 @@ func (w *Window) replay(kind byte, d *decoder) {
 		}
 		w.first = d.number(0, math.MaxInt64/2)         // the limit keeps later sums from overflowing
 		w.next = d.number(w.first, w.first+numberMask) // the hash index of the ids has room for at most numberMask ids
-	case opAddDedupID: // stores one id
+	case opAddDedupID:
 		number := d.number(w.first, w.next)
 		var e windowEntry
 		e.timeMS = d.number(math.MinInt64, math.MaxInt64)
@@ -40,7 +34,7 @@ func (w *Window) replay(kind byte, d *decoder) {
 		if !d.bad {
 			w.set(number, e)
 		}
-	case opForgetDedupIDs: // drops the ids below a number
+	case opForgetDedupIDs:
 		w.advance(d.number(w.first, w.next))
 	}
 }
