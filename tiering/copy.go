@@ -14,22 +14,19 @@ import (
 // credentials allow uploads, but no deletions.
 const cleanupTime = 5 * time.Minute
 
-// copier uploads the sealed segments of a leader's log to the remote store. "The table" is the partition's list of remote segments,
-// which is built from the topic __remote_log_metadata. An upload enters the table in the state CopyStarted. When all its objects are
+// copier uploads the sealed segments of a leader's log. An upload enters the table in the state CopyStarted. When all its objects are
 // stored, the copier changes the state to CopyFinished.
 //
-// Even a failed upload takes space in that topic for good, so the copier avoids uploads that are bound to fail. After a failure,
-// it first tries to delete the objects of the failed upload, because a successful deletion shows that the store works again. It retries
-// that for up to cleanupTime, and uploads nothing meanwhile.
-//
-// The method run is called once in each round of a partition's background work. The round r has the log, the table and the store.
+// Even a failed upload takes space in __remote_log_metadata for good, so the copier avoids uploads that are bound to fail. After a
+// failure, it first tries to delete the objects of the failed upload, because a successful deletion shows that the store works again.
+// It retries that for up to cleanupTime, and uploads nothing meanwhile.
 type copier struct {
 	// These fields track the latest upload, and may be nil.
 	storedUpload   *remote.Segment // its objects are stored, but its state is not CopyFinished yet
 	finishedUpload *remote.Segment // its state is CopyFinished; nil again once detectVanishedUpload has found it missing
 	failedUpload   *remote.Segment // storing its objects has failed, but some of them may exist
 
-	stall   stall // detects records that stay uncommitted for long
+	stall   stall
 	backoff uploadBackoff
 }
 
@@ -44,8 +41,7 @@ func (c *copier) run(ctx context.Context, r *round) (more bool, err error) {
 	if !r.log.Tier.Enabled() {
 		return false, nil
 	}
-	// A drill is a test in which clients write to a topic that is mirrored from another cluster. At the end of the drill their records
-	// are truncated, so they must not be uploaded.
+	// The records that clients write in a drill are truncated at its end, so they must not be uploaded.
 	if r.log.MirrorState().InDrill() {
 		return false, nil
 	}
@@ -67,7 +63,7 @@ func (c *copier) uploadBacklog(ctx context.Context, r *round) (more bool, _ erro
 		b := r.log.Tier.Backlog()
 		whole := b.Segments > 0 && !b.Unstable // a sealed segment waits, and is below the last stable offset
 		if !whole && !stalled {
-			return false, nil // nothing is due
+			return false, nil
 		}
 		if err := c.detectVanishedUpload(r); err != nil {
 			return false, err
@@ -101,7 +97,7 @@ func (c *copier) settleLastUpload(ctx context.Context, r *round) error {
 		}
 		return fmt.Errorf("clean up after a failed upload: %w", deleteErr)
 	}
-	c.failedUpload = nil // if objects are left, the expirer, which applies retention, deletes them later
+	c.failedUpload = nil // if objects are left, the expirer deletes them later
 	return nil
 }
 
@@ -111,7 +107,7 @@ func (c *copier) settleLastUpload(ctx context.Context, r *round) error {
 //   - Its objects may all be there already. If a search of the store for missing segments (reconcile.go) has found them, the state is
 //     CopyFinished by now. Such an upload is not deleted.
 func deleteUnfinished(ctx context.Context, r *round, s *remote.Segment) error {
-	s = r.table.Segment(s.ID) // has the present state
+	s = r.table.Segment(s.ID)
 	if s == nil || s.State == remote.CopyFinished {
 		return nil
 	}
@@ -123,8 +119,8 @@ func deleteUnfinished(ctx context.Context, r *round, s *remote.Segment) error {
 // segment again at once.
 func (c *copier) detectVanishedUpload(r *round) error {
 	s := c.finishedUpload
-	// Tier.Copied is the last offset that has a copy according to the table. All is well if it has reached the upload's last offset,
-	// or if the uploaded records are deleted.
+	// Tier.Copied is the last offset that is uploaded according to the table. All is well if it has reached the upload's last
+	// offset, or if the uploaded records are deleted.
 	if s == nil || s.End <= r.log.Tier.Copied() || s.End < r.log.StartOffset() {
 		return nil
 	}

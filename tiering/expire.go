@@ -11,7 +11,7 @@ import (
 )
 
 // expirer applies retention.ms and retention.bytes to a leader's log, and deletes the remote segments that the log no longer
-// needs. It runs in each round, which is one pass of a partition's tiering work. round.table lists the remote segments.
+// needs.
 type expirer struct {
 	// For the metrics.
 	lagSegments, lagBytes atomic.Int64 // the remote segments that wait for their deletion, and their size
@@ -30,8 +30,6 @@ func (e *expirer) run(ctx context.Context, r *round, except *remote.Segment) (mo
 	if err := r.raiseStart(start, "retention"); err != nil {
 		return false, err
 	}
-	// If an upload was abandoned, the store may still complete it after the segment was deleted. Such a segment is therefore
-	// deleted a second time, after a wait. r.lateUploads tracks these segments, and its method waits is true until the wait is over.
 	r.lateUploads.prune(r.table)
 	obsolete := slices.DeleteFunc(r.table.Obsolete(describeLog(r), limits), func(s *remote.Segment) bool {
 		return (except != nil && s.ID == except.ID) || r.lateUploads.waits(s)
@@ -66,14 +64,14 @@ func (e *expirer) setLag(obsolete []*remote.Segment) {
 	e.lagBytes.Store(bytes)
 }
 
-// describeLog returns what retention needs to know about the log. A local segment that is partly copied counts as not
-// copied, so that no byte counts twice.
+// describeLog returns what retention needs to know about the log. A local segment that is partly uploaded counts as not
+// uploaded, so that no byte counts twice.
 func describeLog(r *round) remote.Log {
-	backlog := r.log.Tier.Backlog() // the local segments that are not fully copied; they begin at the offset backlog.Base
+	backlog := r.log.Tier.Backlog() // the local segments that are not fully uploaded begin at the offset backlog.Base
 	return remote.Log{
-		Lineage:       r.log.Tier.Lineage(), // the log's leader epochs
+		Lineage:       r.log.Tier.Lineage(),
 		Start:         r.log.StartOffset(),
-		Copied:        min(r.log.Tier.Copied(), backlog.Base-1), // the last offset that counts as copied
+		Copied:        min(r.log.Tier.Copied(), backlog.Base-1),
 		UncopiedBytes: backlog.UncopiedBytes,
 	}
 }

@@ -26,13 +26,13 @@ func (l lateUploads) waits(s *remote.Segment) bool {
 // before the deletion.
 func (l lateUploads) recordDeletion(s *remote.Segment) bool {
 	_, deletedBefore := l[s.ID]
-	if !deletedBefore && s.State != remote.CopyFinished { // a finished copy has no upload that could still complete
+	if !deletedBefore && s.State != remote.CopyFinished { // a finished segment has no upload that could still complete
 		l[s.ID] = time.Now()
 	}
 	return l.waits(s)
 }
 
-// prune forgets the segments that are no longer in table, the list of the partition's remote segments.
+// prune forgets the segments that are no longer in table.
 func (l lateUploads) prune(table *remote.Table) {
 	maps.DeleteFunc(l, func(id remote.SegmentID, _ time.Time) bool { return table.Segment(id) == nil })
 }

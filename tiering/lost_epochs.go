@@ -10,12 +10,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
 )
 
-// A log's "lineage" says which leader epoch wrote which offsets. The log needs it to recognize its remote segments. A log "lacks
-// epochs" if its lineage begins above its start offset. This file mends that: restoreEpochs takes the missing epochs from a remote
-// segment. If there is no such segment, raiseStartToEpochs lets the log start where its epochs begin. correctEpochs mends a
-// lineage that a damaged disk has changed.
-//
-// r.table is the partition's list of remote segments, which are also called copies.
+// A log needs its lineage to recognize its remote segments. This file mends a log that lacks epochs: restoreEpochs takes the
+// missing epochs from a remote segment. If there is no such segment, raiseStartToEpochs lets the log start where its epochs begin.
+// correctEpochs mends a lineage that a damaged disk has changed.
 
 // restoreEpochs takes the leader epochs from a remote segment, if the log has lost its own.
 func restoreEpochs(ctx context.Context, r *round) error {
@@ -46,9 +43,9 @@ func firstWithEpoch(r *round) int64 {
 	return first
 }
 
-// segmentBefore returns a finished copy that has the record before offset, and the epoch of that record. The log does not know that
-// epoch, so after unclean elections several copies can match. Epochs never decrease within a log, so limit is the epoch at offset.
-// Among the copies that meet this limit, segmentBefore chooses the one with the highest epoch.
+// segmentBefore returns a finished segment that has the record before offset, and the epoch of that record. The log does not know
+// that epoch, so after unclean elections several segments can match. Epochs never decrease within a log, so limit is the epoch at
+// offset. Among the segments that meet this limit, segmentBefore chooses the one with the highest epoch.
 func segmentBefore(table *remote.Table, offset int64, limit int32) (best *remote.Segment, bestEpoch int32) {
 	bestEpoch = -1
 	for _, s := range table.Segments() {
@@ -101,9 +98,10 @@ func correctEpochs(ctx context.Context, r *round) error {
 //
 // Usually the records below that offset were deleted on purpose, and a crash has only brought back an older start offset.
 //
-// But the table may still list finished copies of those records. Suppose that the known epochs begin at 200, and the table has a
-// copy of 0 to 99. restoreEpochs needs the segment with offset 199, and has found none. Raising the start to 200 would let retention
-// delete the copy of 0 to 99. So the function leaves the start alone, and returns an error that asks for the missing segment.
+// But the table may still list finished segments with those records. Suppose that the known epochs begin at 200, and the table has a
+// segment with 0 to 99. restoreEpochs needs the segment with offset 199, and has found none. Raising the start to 200 would let
+// retention delete the segment with 0 to 99. So the function leaves the start alone, and returns an error that asks for the missing
+// segment.
 func raiseStartToEpochs(r *round) error {
 	if !r.log.Tier.LacksEpochs() {
 		return nil

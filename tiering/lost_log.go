@@ -24,9 +24,8 @@ import (
 //     found.Start if the store has older records before a gap, which must be kept.
 //  4. replica.Leadership.ContinueLog reports the records after found.Next as lost, and skips their offsets.
 //
-// The "table" is the list of remote segments from __remote_log_metadata. It may be lost too, which is why the store itself is
-// searched. The found segments are added to the table later (reconcile.go). A "lineage" says which leader epoch wrote which
-// offsets. r (a round) is one pass of the leader's background task, and holds the partition's log, table and store.
+// The table may be lost too, which is why the store itself is searched. The found segments are added to the table later
+// (reconcile.go).
 
 // refusalPause is the time between two searches after checkStoredEnd has refused. A search is costly: it reads the manifest
 // of every segment.
@@ -70,12 +69,12 @@ func continueAfter(ctx context.Context, r *round, newLog *inventory.Log) error {
 			"partition", r.role.id.TopicPartition.String(), "start", newLog.Start, "lostFrom", newLog.Next,
 			"openTransactions", len(newLog.Open))
 	}
-	return localError(err) // marks it as an error of this broker, and not of the store
+	return localError(err)
 }
 
 // continuation returns the log that the partition continues with. Usually that is a copy of found, with the new log start offset.
 func continuation(r *round, found *inventory.Log) *inventory.Log {
-	state := r.log.MirrorState() // a mirror copies a topic from another cluster, its source
+	state := r.log.MirrorState()
 	isMirrored := state != mirrorconfig.NoState
 	logStart := chooseLogStart(r, found, isMirrored)
 	if state.ExpectsSource() { // the next records come from the source; false, for example, once this cluster has taken over
@@ -93,10 +92,10 @@ func continuation(r *round, found *inventory.Log) *inventory.Log {
 // chooseLogStart returns the lowest stored offset that was not deleted on purpose.
 func chooseLogStart(r *round, found *inventory.Log, isMirrored bool) int64 {
 	logStart := max(lowestStoredOffset(r.table, found), r.log.StartOffset())
-	if isMirrored { // the mirror may have copied deleted offsets again, and starting above them would hide the new copies
+	if isMirrored { // the mirror may have copied deleted offsets again, and starting above them would hide the new segments
 		return logStart
 	}
-	return max(logStart, r.table.AfterDeleted(found.Lineage())) // above the segments that the table lists as deleted
+	return max(logStart, r.table.AfterDeleted(found.Lineage()))
 }
 
 // continuationForMirror lets the log continue at found.Next, even if logStart is higher. Using those offsets again is right here,

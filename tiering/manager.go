@@ -20,17 +20,13 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// Each tiered partition on this broker has a "task": a goroutine that does its work for tiered storage, such as copying segments to
-// the remote store. A task belongs to one "role": one leadership of this broker, or its time as a follower. The Manager replaces the
-// task when the role changes.
-
 // Config holds the dependencies and settings of a Manager.
 type Config struct {
 	BrokerID  int32
 	Settings  func() *remoteconfig.Config // returns the current settings
 	Uploads   int                         // how many segments are uploaded at a time
 	Store     *objects.Store
-	Catalog   *catalog.Catalog // knows which segments the store has
+	Catalog   *catalog.Catalog
 	View      *cluster.View
 	Topics    *zkmeta.Topics
 	Deletions *zkmeta.RemoteDeletions
@@ -46,7 +42,7 @@ type Config struct {
 type Manager struct {
 	cfg          Config
 	segmentStore *segmentStore
-	deleter      *topicDeleter // deletes the remote segments of deleted topics
+	deleter      *topicDeleter
 	warnings     *warnings
 	replicas     *replica.Replicas // nil before Start
 	running      async.Group
@@ -126,7 +122,6 @@ func (m *Manager) update(tp protocol.TopicPartition) {
 			async.Signal(old.wake)
 			return
 		}
-		// The role has changed, and a task belongs to one role.
 		old.cancel()
 		delete(m.tasks, tp)
 	}

@@ -88,7 +88,7 @@ func (s *stats) snapshot(exists func(topic string) bool) (topics map[string]topi
 	return maps.Clone(s.topics), s.total
 }
 
-// gauges returns the gauges of the partition for which the task copies and deletes segments. The counters in the result are 0.
+// gauges returns the gauges of the partition for which the task uploads and deletes segments. The counters in the result are 0.
 // computationTime is in ns here, and WriteMetrics converts it to ms.
 func (t *task) gauges() topicValues {
 	s, _ := t.status()
@@ -123,13 +123,13 @@ func (m *Manager) topicValues() (topics map[string]topicValues, total topicValue
 	return topics, total
 }
 
-// WriteMetrics writes the metrics of copies and deletions.
+// WriteMetrics writes the metrics of uploads and deletions.
 func (m *Manager) WriteMetrics(w *metrics.Writer) {
 	topics, total := m.topicValues()
 	names := slices.Sorted(maps.Keys(topics))
 	for metric := range topicMetrics {
 		kind := metrics.CounterKind
-		if metric >= copyLagBytes { // the first gauge
+		if metric >= copyLagBytes {
 			kind = metrics.GaugeKind
 		}
 		unit := int64(1)

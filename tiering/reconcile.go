@@ -17,19 +17,18 @@ const searchInterval = 10 * time.Minute
 // errNoCompleteSegment begins the message about a gap. The message goes on with the offsets.
 var errNoCompleteSegment = errors.New("neither " + remoteconfig.MetadataTopicName + " nor the store has a complete segment")
 
-// reconciler makes sure that the table lists a copy of each record that is no longer on the leader's disk. The table is
-// the partition's list of remote segments, from the topic __remote_log_metadata. A gap is a range of offsets
-// that are not on the disk and have no listed copy.
+// reconciler makes sure that the table lists a remote segment for each record that is no longer on the leader's disk. A gap is a range
+// of offsets that are not on the disk and have no listed segment.
 //
-// Kafka raises the log start offset to the first listed segment. That gives up all remote records if the list is lost.
-// Here the start moves only past records that were deleted on purpose. For other gaps, the reconciler searches the remote
-// object store (the "store"), and adds the segments that it finds to the table. It reports the gaps that remain.
+// Kafka raises the log start offset to the first listed segment. That gives up all remote records if the list is lost. Here the start
+// moves only past records that were deleted on purpose. For other gaps, the reconciler searches the store, and adds the segments that
+// it finds to the table. It reports the gaps that remain.
 //
-// A log's "lineage" says which leader epoch wrote which offsets. A remote segment is a copy of this log only where its epochs
-// match the lineage. Elsewhere it has records that an unclean election has removed.
+// A remote segment belongs to this log only where its epochs match the lineage. Elsewhere it has records that an unclean election has
+// removed.
 //
-// A log "lacks epochs" if its lineage begins above its start offset. Either the file of the epochs was lost, and a remote segment
-// can supply them. Or records were deleted on purpose, and a crash has brought back the older start offset, which is then raised again.
+// If the log lacks epochs, either their file was lost, and a remote segment can supply them. Or records were deleted on purpose, and a
+// crash has brought back the older start offset, which is then raised again.
 type reconciler struct {
 	wasComplete bool      // the last run has found no gap to close
 	checkedUpTo int64     // the table has no gap below this offset
@@ -44,8 +43,8 @@ func (rec *reconciler) allowsRetention() bool {
 
 // run closes the gaps that it can, and returns an error for a gap that remains. r has the log and the table of one partition.
 func (rec *reconciler) run(ctx context.Context, r *round) error {
-	// First move the log start past the segments that the table lists as deleted. For a topic that mirrors another cluster, do
-	// that only after the search below: the mirror may have copied those offsets again, and the store may have the new segments.
+	// First move the log start past the segments that the table lists as deleted. For a mirror's copy, do that only after the
+	// search below: the mirror may have copied those offsets again, and the store may have the new segments.
 	if r.log.MirrorState() == mirrorconfig.NoState {
 		if err := raiseStartPastDeleted(r); err != nil {
 			return err
@@ -71,7 +70,7 @@ func (rec *reconciler) run(ctx context.Context, r *round) error {
 	if err := correctEpochs(ctx, r); err != nil {
 		return err
 	}
-	// The table and the lineage may have grown. Tell the log how far it is copied now, and look for gaps once more.
+	// The table and the lineage may have grown. Tell the log how far it is uploaded now, and look for gaps once more.
 	r.updateCopied()
 	raiseErr := raiseStartPastDeleted(r)
 	gapErr := rec.checkGaps(r)
@@ -90,7 +89,8 @@ func raiseStartPastDeleted(r *round) error {
 	return r.raiseStart(newStart, "an earlier leader has deleted the remote segments")
 }
 
-// checkGaps returns an error if an offset below the local start offset has no copy. It continues where the last call stopped.
+// checkGaps returns an error if an offset below the local start offset is in no remote segment. It continues where the last
+// call stopped.
 func (rec *reconciler) checkGaps(r *round) error {
 	localStart := r.log.LocalStartOffset()
 	lineage := r.log.Tier.Lineage()
@@ -108,8 +108,8 @@ func (rec *reconciler) checkGaps(r *round) error {
 		"or delete the records before offset %d", errNoCompleteSegment, gapStart, afterGap-1, afterGap)
 }
 
-// addSegmentsFromStore searches the store for complete segments of the log, and adds them to the table as finished copies.
-// This is how the table is rebuilt when a cluster is restored from the store.
+// addSegmentsFromStore searches the store for complete segments of the log, and adds them to the table as finished. This is how
+// the table is rebuilt when a cluster is restored from the store.
 func addSegmentsFromStore(ctx context.Context, r *round) error {
 	start := r.log.StartOffset()
 	lineage := r.log.Tier.Lineage()
@@ -118,7 +118,6 @@ func addSegmentsFromStore(ctx context.Context, r *round) error {
 		if !tableNeeds(r, s) {
 			return false
 		}
-		// LastShared is the highest offset at which s and the log have the same leader epoch.
 		matchesLineage := lineage.LastShared(s) >= start
 		// A log that lacks epochs cannot test this, so it wants every segment that reaches the start offset.
 		return matchesLineage || (lacksEpochs && s.End >= start)
@@ -139,7 +138,7 @@ func tableNeeds(r *round, s *remote.Segment) bool {
 	return false // s is listed as finished or deleted
 }
 
-// fillsGap reports whether a segment has an offset that neither the disk nor a finished copy has.
+// fillsGap reports whether a segment has an offset that neither the disk nor a finished segment has.
 func fillsGap(r *round, s *remote.Segment) bool {
 	missing := r.table.FirstMissing(r.log.Tier.Lineage(), max(s.Start, r.log.StartOffset()))
 	return missing <= s.End && missing < r.log.LocalStartOffset()

@@ -22,15 +22,14 @@ func localError(err error) error {
 	return fmt.Errorf("%w: %w", errLocalLog, err)
 }
 
-// round has what one pass of a partition's tiering work needs. That work uploads segments to the remote store, and deletes
-// expired ones there (see task.runRound). The next round may have another log or table.
+// round has what one round of a task needs (see task.runRound). The next round may have another log or table.
 type round struct {
-	role         role // this broker's role in the partition, as leader or follower
+	role         role
 	log          *commitlog.Log
-	table        *remote.Table // the partition's remote segments
-	segmentStore *segmentStore // uploads and deletes remote segments
+	table        *remote.Table
+	segmentStore *segmentStore
 	replicas     *replica.Replicas
-	lateUploads  lateUploads // abandoned uploads that the store may still complete, and that must then be deleted again
+	lateUploads  lateUploads
 	// applyRetentionDuring calls wait and returns its error. It keeps applying retention meanwhile, because an upload can
 	// wait for hours until the limits on concurrent uploads and on their rate let it start.
 	applyRetentionDuring func(ctx context.Context, wait func(context.Context) error) error
@@ -38,7 +37,7 @@ type round struct {
 
 // updateCopied tells the log up to which offset the remote store has its records, so that local retention may delete them.
 func (r *round) updateCopied() {
-	lineage := r.log.Tier.Lineage() // the log's leader epochs, with which the remote segments must agree
+	lineage := r.log.Tier.Lineage()
 	copied := r.table.Copied(lineage, r.log.LocalStartOffset())
 	epoch, _ := lineage.EpochAt(copied)
 	r.log.Tier.SetCopied(copied, epoch)

@@ -30,7 +30,7 @@ const parallelSearches = 4
 //
 // A segment has objects in the object store, and records in the catalog (the topic __remote_log_metadata). The records take it
 // through the states CopyStarted, CopyFinished, DeleteStarted and DeleteFinished. A "started" state is recorded before the objects
-// are touched, so that interrupted work can be found. A remote.Table is the catalog's list of one partition's segments.
+// are touched, so that interrupted work can be found.
 type segmentStore struct {
 	brokerID int32
 	settings func() *remoteconfig.Config
@@ -40,9 +40,9 @@ type segmentStore struct {
 
 	electionWait time.Duration // Config.ElectionWait
 
-	copiers, expirers, searches *budget.Slots     // limit the concurrent uploads, deletions and searches of the store
-	quota                       *copyQuota        // limits the rate of uploads
-	producers                   *pacing.Producers // slows uploads down while producers are active
+	copiers, expirers, searches *budget.Slots // limit the concurrent uploads, deletions and searches of the store
+	quota                       *copyQuota
+	producers                   *pacing.Producers
 	stats                       *stats
 }
 
@@ -102,7 +102,7 @@ func (s *segmentStore) delete(ctx context.Context, table *remote.Table, segments
 	defer s.expirers.Release()
 	var current []*remote.Segment
 	for _, segment := range segments {
-		segment = table.Segment(segment.ID) // has the present state
+		segment = table.Segment(segment.ID)
 		if segment != nil {
 			current = append(current, segment)
 		}
@@ -112,7 +112,6 @@ func (s *segmentStore) delete(ctx context.Context, table *remote.Table, segments
 	}
 	deleted, err := s.deleteObjects(ctx, current) // after an error, still record the segments that are gone
 	if late != nil {
-		// recordDeletion adds a segment to late if necessary. It returns true for those that must stay in DeleteStarted.
 		deleted = slices.DeleteFunc(deleted, late.recordDeletion)
 	}
 	s.logDeletion(table, deleted)
@@ -156,7 +155,7 @@ func (s *segmentStore) deleteObjects(ctx context.Context, segments []*remote.Seg
 }
 
 // addToCatalog adds to the catalog the segments that only the object store has, such as after a restore. It searches the store for
-// the complete segments of a partition, and records the wanted ones as finished copies.
+// the complete segments of a partition, and records the wanted ones as finished.
 func (s *segmentStore) addToCatalog(ctx context.Context, p *remote.Partition, wanted func(*remote.Segment) bool) error {
 	if err := s.searches.Acquire(ctx); err != nil {
 		return err

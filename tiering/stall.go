@@ -7,7 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 )
 
-// stallTime is how long records stay uncommitted before a leader copies the committed part of their segment.
+// stallTime is how long records stay uncommitted before a leader uploads the committed part of their segment.
 const stallTime = time.Minute
 
 // stall detects that a leader's records stay uncommitted, which happens when it has too few in-sync replicas. A segment is

@@ -12,7 +12,7 @@ import (
 func (m *Manager) Status(topic string) []tierstatus.Partition {
 	list := []tierstatus.Partition{}
 	for tp := range m.replicas.OfTopic(topic) {
-		t := m.leaderTask(tp) // a leader's task copies the partition's segments to the remote store
+		t := m.leaderTask(tp)
 		if t == nil {
 			continue
 		}
@@ -34,8 +34,8 @@ func (t *task) status() (s tierstatus.Partition, ok bool) {
 	if err != nil {
 		return s, false
 	}
-	// table lists the partition's remote segments. It is nil until that list has been read. t.hasReconciled becomes true later, when
-	// the task has compared the list with the log.
+	// table is nil until the catalog has read it. t.hasReconciled becomes true later, when the task has compared the table with the
+	// log.
 	table := t.segmentStore.catalog.Loaded(t.id)
 	s = tierstatus.Partition{
 		Partition:  t.id.Partition,
@@ -50,14 +50,14 @@ func (t *task) status() (s tierstatus.Partition, ok bool) {
 	if s.Loading {
 		return s, true
 	}
-	backlog := log.Tier.Backlog() // the sealed segments that are not copied yet
+	backlog := log.Tier.Backlog()
 	totals := table.Totals()
 	s.RemoteSegments = totals.Segments
 	s.RemoteBytes = totals.Bytes
 	if backlog.Segments > 0 {
 		s.BehindSegments = int64(backlog.Segments)
 		s.BehindBytes = backlog.SealedBytes
-		s.Unstable = backlog.Unstable // the oldest of them cannot be copied, because it reaches above the last stable offset
+		s.Unstable = backlog.Unstable
 		// Count from the task's start at the earliest. A topic that has just become tiered has old segments, but is not late with them.
 		s.BehindSinceMS = max(backlog.Since.UnixMilli(), t.began.UnixMilli())
 	}

@@ -14,9 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/remote"
 )
 
-// The "table" of a partition is its list of remote segments. The "catalog" builds the tables from the topic __remote_log_metadata.
-// A "copy" is a segment in the remote store.
-
 const (
 	loadTimeout = 30 * time.Second // loading the list of remote segments counts as failed after this time
 	// stepTime limits how long a round keeps uploading, and how long it keeps deleting, so that neither holds up the other.
@@ -52,15 +49,15 @@ type task struct {
 	began         time.Time
 	hasReconciled atomic.Bool // a leader's round has compared the log with the table; until then the status says "loading"
 	failures      failures    // the operations that fail at present
-	expirer       expirer     // applies retention
+	expirer       expirer
 
 	// Only the task's goroutine uses these.
 	syncedTable *remote.Table // the table, once the catalog has read all metadata that was written before this role began
-	continuer   continuer     // lets a leader that has lost its local log continue after the remote records
-	storedEnd   int64         // where the records in the store end, if a short log has searched it without the table
-	reconciler  reconciler    // finds copies that the store has and the table lacks, and adds them to the table
-	copier      copier        // uploads segments
-	lateUploads lateUploads   // failed uploads whose objects may still arrive in the store after their deletion
+	continuer   continuer
+	storedEnd   int64 // where the records in the store end, if a short log has searched it without the table
+	reconciler  reconciler
+	copier      copier
+	lateUploads lateUploads
 }
 
 func newTask(partitionRole role, segments *segmentStore, replicas *replica.Replicas, w *warnings) *task {
@@ -107,7 +104,6 @@ func (t *task) interval() time.Duration {
 	return max(s.TaskInterval, minInterval)
 }
 
-// sleep waits for d, for a signal, or for the end of ctx.
 func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) {
 	select {
 	case <-time.After(d):
@@ -156,7 +152,7 @@ func (t *task) continueLostLog(ctx context.Context, r *round, loadErr error) (ok
 	return err == nil
 }
 
-// compareWithTable tells the log which of its records have a copy, and restores what the log or the table has lost.
+// compareWithTable tells the log which of its records are uploaded, and restores what the log or the table has lost.
 func (t *task) compareWithTable(ctx context.Context, r *round) error {
 	// Remote records are found by their leader epochs, so the log needs an epoch for each of its offsets.
 	epochsErr := localError(r.log.Tier.CompleteEpochs())
@@ -227,7 +223,7 @@ func (t *task) beginRound(ctx context.Context) (*round, error) {
 
 // report shows the result of a step in the partition's status. It ignores the result if the role or the task has ended.
 func (t *task) report(operation string, err error) {
-	_, roleErr := t.currentLog() // fails once the role has ended
+	_, roleErr := t.currentLog()
 	if roleErr == nil && t.ctx.Err() == nil {
 		t.failures.set(operation, err)
 	}

@@ -43,14 +43,14 @@ type topicDeleter struct {
 
 	// Only the goroutine of the method run uses these.
 	pending  map[protocol.TopicID]*pendingDeletion
-	failures failures // logs and remembers the errors of reading the requests
+	failures failures
 }
 
 type pendingDeletion struct {
 	zkmeta.RemoteDeletion
 	seenAt           time.Time // when this broker first read the request
 	firstPassEndedAt time.Time
-	failures         failures // logs and remembers the errors of working on this request
+	failures         failures
 }
 
 func (p *pendingDeletion) firstPassIsDone() bool { return !p.firstPassEndedAt.IsZero() }

@@ -13,10 +13,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
 )
 
-// This file uploads one segment of a leader's log. The round r has the log, the remote store, and the table that lists the partition's
-// remote segments ("copies"). The upload enters the table as CopyStarted, and becomes CopyFinished when all its objects are stored.
+// This file uploads one segment of a leader's log.
 
-// copyNext uploads the first segment that has no copy. If whole is false, it uploads only the segment's part below the
+// copyNext uploads the first segment that is not uploaded yet. If whole is false, it uploads only the segment's part below the
 // last stable offset.
 func (c *copier) copyNext(ctx context.Context, r *round, whole bool) (copied bool, err error) {
 	// Wait for one of the broker's slots for uploads. That can take hours, and retention must go on meanwhile.
@@ -49,7 +48,7 @@ func (c *copier) copyNext(ctx context.Context, r *round, whole bool) (copied boo
 		return false, err
 	}
 	yieldToProducers := uploadPause(ctx, s, r.log.EndOffset, r.segmentStore.copiers, r.segmentStore.producers)
-	// Local retention deletes the segment on all replicas once it is uploaded, so the copy must be intact.
+	// Local retention deletes the segment on all replicas once it is uploaded, so the remote segment must be intact.
 	if err := files.Verify(yieldToProducers); err != nil {
 		return false, localError(err)
 	}
@@ -87,7 +86,7 @@ func checkStore(ctx context.Context, r *round) (missing error) {
 	return missing
 }
 
-// describe returns the metadata of a new copy. It returns nil if the log no longer has the segment's records.
+// describe returns the metadata of a new remote segment. It returns nil if the log no longer has the segment's records.
 //
 // It fails if the log has no leader epoch for the segment's first record. The round has already tried to read missing epochs from the
 // batches (Tier.CompleteEpochs). That does not work if their epochs do not ascend, so the error names this cause.
@@ -123,7 +122,7 @@ func (c *copier) upload(ctx context.Context, r *round, s *remote.Segment, files 
 		Epochs:      files.Epochs,
 		TxnIndex:    files.TxnIndex,
 	})
-	s.Custom = custom // the custom metadata of KIP-917, which package objects interprets
+	s.Custom = custom
 	if err != nil {
 		c.failedUpload = s
 		c.backoff.recordFailure(err)

@@ -1,7 +1,9 @@
 // Package remote describes the segments in tiered storage (KIP-405): their records in the topic __remote_log_metadata, the
 // table that these records build, and the rules that choose segments to read and to delete. It does no I/O. Package objects
-// stores the segments. Package tiering uploads them, and defines the words of uploads. ¶ A segment is finished if its upload is
-// complete (CopyFinished). A log's lineage says which leader epoch wrote which of its offsets.
+// stores the segments. Package tiering uploads them, and defines the words of uploads.
+//
+// A segment is finished if its upload is complete (CopyFinished). A log's lineage says which leader epoch wrote which of its
+// offsets.
 package remote
 
 import (

@@ -5,8 +5,7 @@ import "golang.org/x/sys/unix"
 // statBlock is the unit of the blocks that stat(2) counts, in bytes.
 const statBlock = 512
 
-// AllocateAhead implements AheadAllocator. It allocates disk blocks for n bytes at off, beyond the end of the file, so that later
-// appends are cheaper. The file's size does not change. Errors are ignored, because this is only an optimization.
+// AllocateAhead implements AheadAllocator. It ignores errors, because this is only an optimization.
 func (f *osFile) AllocateAhead(off, n int64) {
 	_ = f.raw.Control(func(fd uintptr) { // fails only if the file is closed
 		var disk unix.Statfs_t
@@ -25,8 +24,8 @@ func allocatesAhead(disk *unix.Statfs_t) bool {
 	return disk.Type == unix.EXT4_SUPER_MAGIC && disk.Bavail > disk.Blocks/10
 }
 
-// FreeAhead implements AheadAllocator. It frees the blocks after the end of the file. It asks the kernel whether there are any,
-// so it also frees those that a killed process has left.
+// FreeAhead implements AheadAllocator. It asks the kernel whether there are blocks after the end, so it also frees those that a
+// killed process has left.
 func (f *osFile) FreeAhead() {
 	_ = f.raw.Control(func(fd uintptr) { // fails only if the file is closed
 		var file unix.Stat_t

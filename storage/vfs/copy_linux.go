@@ -12,8 +12,7 @@ import (
 // copy of a whole segment.
 const maxKernelCopy = 8 << 20
 
-// CopyRange lets the kernel copy up to n bytes, from the position from of src to the position off of f. It returns how many were
-// copied. It returns 0 for any error. The caller then copies the bytes itself, and gets the error that way.
+// CopyRange implements RangeCopier.
 //
 // It first tries copy_file_range(2), which can share the data on file systems such as XFS and Btrfs, but works only within one
 // file system. sendfile(2) copies between any two.

@@ -35,8 +35,6 @@ const (
 
 // ReadAt first reads what is in the page cache, and then the rest with a normal read. Before that read waits for the disk,
 // yield.BeforeDiskRead wakes another thread, so that network requests are still noticed meanwhile.
-//
-// cacheReadsUnsupported is set if the file lacks O_NOATIME, or the system cannot read from the page cache alone.
 func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
 	n := 0
 	if len(p) > 0 && !f.cacheReadsUnsupported.Load() {
@@ -58,7 +56,7 @@ func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
-	sysmon.Enter() // keeps the Go runtime's monitoring thread awake, because waking it for each write is costly
+	sysmon.Enter()
 	n, err := f.write(p, off)
 	if err == nil && !f.cacheReadsUnsupported.Load() {
 		f.recentWrites.add(off)

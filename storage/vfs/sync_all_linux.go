@@ -97,8 +97,7 @@ func (c *aioContext) release() {
 // syncFileRange is a variable, so that tests can inject errors.
 var syncFileRange = unix.SyncFileRange
 
-// startWriting starts to write the data of a file, and does not wait for it. SyncAll calls it for all files before the syncs, so
-// that one commit of the file system's journal covers them all.
+// startWriting starts to write the data of a file, and does not wait for it.
 func startWriting(f File) error {
 	file, ok := f.(*osFile)
 	if !ok {

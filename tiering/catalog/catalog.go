@@ -98,7 +98,7 @@ func (c *Catalog) Sync(ctx context.Context, p remote.Partition) (table *remote.T
 		if err != nil {
 			return err
 		}
-		if err := m.await(ctx, end); err != nil { // until the fetches have reached that offset
+		if err := m.await(ctx, end); err != nil {
 			return err
 		}
 		m.loaded.Store(true)

@@ -24,7 +24,7 @@ const (
 // A partition is "followed" from the first call of follow for it. Only followed partitions are fetched.
 type consumer struct {
 	cfg      Config
-	topics   *topicFinder // knows the current __remote_log_metadata, which may have been deleted and created again
+	topics   *topicFinder
 	tasks    async.Group
 	start    sync.Once     // starts the goroutine of startFetchers
 	wake     chan struct{} // makes startFetchers look for leaders without a goroutine

@@ -17,8 +17,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// TopicCreator creates __remote_log_metadata, the topic that lists the remote segments. That happens when the first tiered
-// partition needs it. At the first start it would be too early, because most brokers of a new cluster are still missing.
+// TopicCreator creates __remote_log_metadata. That happens when the first tiered partition needs it. At the first start it
+// would be too early, because most brokers of a new cluster are still missing.
 type TopicCreator struct {
 	Settings  remoteconfig.Metadata
 	ZooKeeper *zkmeta.Topics

@@ -12,9 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// This file has the requests with which a broker reads __remote_log_metadata, the topic that lists the remote segments. The broker
-// reads it like an ordinary consumer. A metadataPartition has the read position in one of its partitions, and the tables of
-// segments that were built from the records so far.
+// This file has the requests with which a broker reads __remote_log_metadata. The broker reads it like an ordinary consumer.
 
 const (
 	latest, earliest = -1, -2 // the timestamps of ListOffsets
@@ -41,7 +39,7 @@ func errorFor(code int16) error {
 // listOffset returns the latest or the earliest offset of m. It sends ListOffsets as a client, and not as a replica, because a new
 // leader gives a client an offset only once its high watermark covers all committed records.
 func (c *consumer) listOffset(ctx context.Context, m *metadataPartition, timestamp int64) (int64, error) {
-	if err := async.Acquire(ctx, m.offsetRequests); err != nil { // a semaphore, which limits the concurrent requests
+	if err := async.Acquire(ctx, m.offsetRequests); err != nil {
 		return 0, err
 	}
 	defer func() { <-m.offsetRequests }()

@@ -31,8 +31,8 @@ func (t *metadataTopic) isIn(s *cluster.Snapshot) bool {
 	return ok && known.ID == t.id && len(known.Partitions) <= len(t.partitions)
 }
 
-// topicFinder keeps the current metadataTopic. It asks ZooKeeper for the number of partitions, because the view (this broker's
-// copy of the cluster metadata) can lack partitions of a new topic.
+// topicFinder keeps the current metadataTopic. It asks ZooKeeper for the number of partitions, because the view can lack
+// partitions of a new topic.
 type topicFinder struct {
 	cfg   Config
 	found atomic.Pointer[metadataTopic]
@@ -77,7 +77,7 @@ func (f *topicFinder) find(ctx context.Context, tiered protocol.TopicPartition) 
 // search reads the topic from ZooKeeper, and creates it there if it is missing. The method current returns only a topic that is in
 // the view, so search waits until the view has the topic. Finally, search stores the topic in f.found.
 func (f *topicFinder) search(ctx context.Context, tiered protocol.TopicPartition) error {
-	id, partitions, err := f.cfg.Topic(ctx, tiered) // creates the topic if it is missing
+	id, partitions, err := f.cfg.Topic(ctx, tiered)
 	if err != nil {
 		return err
 	}

@@ -34,8 +34,7 @@ type Config struct {
 	Logger    *slog.Logger
 }
 
-// Writer refreshes the heartbeat of one broker: a small object in the remote store. A restore from the store reads the
-// heartbeats to learn whether the old cluster still runs.
+// Writer refreshes the heartbeat of one broker.
 //
 // The Writer is the first user of the store, so its warning tells the operator early about a wrong address or wrong credentials.
 type Writer struct {

@@ -14,9 +14,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
 )
 
-// This file lets a partition that has lost its local log continue after its records in the bucket. An Upload is one attempt to copy
-// a segment to the bucket. A Log describes the records that the uploads have, from the newest one back to the first gap. Its offsets
-// are [l.Start, l.Next). The "local log" is something else: the commitlog.Log on the broker's disk.
+// This file lets a partition that has lost its local log continue after its records in the bucket. A Log describes the records that
+// the uploads have, from the newest one back to the first gap. Its offsets are [l.Start, l.Next). The "local log" is something else:
+// the commitlog.Log on the broker's disk.
 
 // FindLog returns the Log of one partition, which is empty if there are no uploads. It leaves out the uploads for which ignore
 // returns true.
@@ -61,11 +61,11 @@ func (l *Log) SkipsHistory() bool {
 // markers of a coordinator that has survived would be refused too.
 func (l *Log) Continue(localLog *commitlog.Log, leaderEpoch int32) error {
 	// The local log gets l.Next as its end offset and l.Start as its log start offset. The records in between are only in the bucket.
-	epochCheckpointFile, producerSnapshotFile := l.Epochs, l.Snapshot // both are the bytes of a file
+	epochCheckpointFile, producerSnapshotFile := l.Epochs, l.Snapshot
 	if err := localLog.StartAt(l.Next, l.Start, epochCheckpointFile, producerSnapshotFile); err != nil {
 		return err
 	}
-	for _, producer := range l.Open { // the producers with an open transaction
+	for _, producer := range l.Open {
 		if producer.Epoch < math.MaxInt16 {
 			producer.Epoch++
 		}

@@ -1,6 +1,7 @@
-// Package inventory works out what a bucket has from its objects alone: the topics, the complete segments, and the
-// segments that form the log of a partition. It is needed when __remote_log_metadata or a log is lost. It never
-// changes the bucket.
+// Package inventory works out what a bucket has from its objects alone: the topics, the complete segments, and the segments
+// that form the log of a partition. It is needed when __remote_log_metadata or a log is lost. It never changes the bucket.
+//
+// Package tiering defines the words of uploads, and package objects those of a segment's objects.
 package inventory
 
 import (
@@ -24,8 +25,7 @@ type Topic struct {
 	Uploads []*Upload // sorted by partition and first offset
 }
 
-// Upload describes one attempt to copy a segment. A complete upload has three objects: the log, the indexes, and a manifest
-// that describes the segment. The manifest is uploaded last.
+// Upload describes one attempt to upload a segment.
 type Upload struct {
 	identity
 	Modified time.Time // the time of the newest object, by the store's clock; copying the bucket changes it

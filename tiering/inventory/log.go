@@ -13,12 +13,11 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
 )
 
-// This file works out a partition's log from a bucket alone. An Upload is one attempt to copy a segment there, and its Segment is
-// nil unless its manifest could be read. A Segment's End is its last offset.
+// This file works out a partition's log from a bucket alone. A Segment's End is its last offset.
 //
 // The uploads may come from several leaders, and after an unclean election they contradict each other. The newest segment decides.
-// Its list of leader epochs, the "lineage", says which epoch wrote which offsets. A record of an older segment belongs to the log if
-// that segment and the lineage give it the same epoch. lineage.LastShared returns the offset of a segment's last such record, or −1.
+// Its list of leader epochs is the lineage. A record of an older segment belongs to the log if that segment and the lineage give it
+// the same epoch.
 
 // Log is the newest range of a partition's records that a bucket has without a gap.
 type Log struct {
@@ -28,7 +27,7 @@ type Log struct {
 	Gap         int64 // the first missing offset below Start, if Skipped has segments below a gap
 
 	// The state at Next.
-	Epochs, Snapshot  []byte // the leader epoch checkpoint and the producer snapshot
+	Epochs, Snapshot  []byte
 	HighestEpoch      int32
 	HighestProducerID int64
 	Open              []producerstate.Producer // the producers with an open transaction

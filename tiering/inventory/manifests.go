@@ -15,10 +15,6 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
 )
 
-// An upload is one attempt to copy a segment to the store. It has up to three objects: the log, the indexes, and the
-// manifest, which describes the segment and the other two objects. Upload.sizes has their sizes from the store's listing.
-// The constant "missing" stands for the size of an object that does not exist.
-
 // parallelReads is how many requests wait for the store at a time.
 const parallelReads = 64
 

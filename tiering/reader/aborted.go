@@ -12,7 +12,7 @@ import (
 // A read_committed consumer needs the aborted transactions of the batches that it gets. Their markers can be in later
 // segments. A background search collects the transactions from the transaction indexes of the remote segments.
 //
-// A "run" holds the downloaded batches of one segment (run.go). It also keeps the result of the search, an abortedList.
+// A run keeps the result of the search, an abortedList.
 
 // ensureAbortedList starts the search for a run's aborted transactions, unless the run has a valid list. It reports whether the
 // list is ready. segmentLast is the last offset of the run's segment that belongs to the log. The caller holds the cache's lock.
@@ -38,7 +38,7 @@ type abortSearch struct {
 	run         *run
 	log         replica.RemoteLog
 	segmentLast int64
-	seenAborts  []seenTxn // a copy of run.seenAborts
+	seenAborts  []seenTxn
 	result      *abortedList
 }
 

@@ -16,7 +16,7 @@ type abortedList struct {
 	localFrom int64
 	// The markers can come long after the segment, in a part of the log that an unclean election may replace. The list is therefore
 	// valid only while the next two values stay the same.
-	segmentLast int64        // the last offset of the segment that belongs to the log
+	segmentLast int64
 	epoch       remote.Epoch // the log's latest leader epoch
 }
 

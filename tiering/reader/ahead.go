@@ -1,7 +1,6 @@
 package reader
 
-// This file downloads batches before a consumer asks for them. A run holds consecutive batches of one remote segment in
-// memory (run.go), and a load is one download that extends a run. A position is a byte offset within a segment.
+// This file downloads batches before a consumer asks for them.
 //
 // The "window" is the bytes after a consumer's latest read that are downloaded ahead. It can span several segments. For example,
 // a window of 4 MiB that begins 1 MiB before the end of a segment also covers 3 MiB of the next one, which gets its own run.
@@ -28,8 +27,8 @@ func (r *Reader) readAhead(run *run, readEnd int64, q *query) {
 	needsAbortedLists := q.ReadCommitted && run.transactional
 
 	// Each iteration handles one segment. run and these two variables then move on to the next segment.
-	windowEnd := readEnd + windowSize // a position, which may lie beyond the segment's end
-	segmentLast := q.segmentLast      // the last offset of the segment that belongs to the log
+	windowEnd := readEnd + windowSize
+	segmentLast := q.segmentLast // the last offset of the segment that belongs to the log
 	for range 1 + maxLaterSegments {
 		c.extendReadAhead(run, windowEnd, windowSize)
 		nextSegmentIsFar := run.segmentSize()-windowEnd > manifestAheadWindows*windowSize
@@ -88,7 +87,7 @@ func (r *Reader) nextRun(previous *run, offset int64, q *query) (next *run, last
 			return nil, 0
 		}
 	}
-	r.cache.recordUse(next) // keeps it from counting as idle
+	r.cache.recordUse(next)
 	// The window keeps its size in the next segment.
 	next.bytesReadInSequence = max(next.bytesReadInSequence, previous.bytesReadInSequence)
 	next.neededLoadSize = max(next.neededLoadSize, previous.neededLoadSize)

@@ -2,8 +2,8 @@ package reader
 
 import "io"
 
-// A run holds consecutive batches of one remote segment in memory, and a load is one download that extends it. If the segment is
-// neither compressed nor encrypted, several loads share one response body, so that only the first waits for the store.
+// If a segment is neither compressed nor encrypted, several loads share one response body, so that only the first waits for the
+// store.
 //
 // A body that stays open between loads takes a buffer in the kernel. To limit such bodies, each needs one of the cache's "slots".
 

@@ -13,10 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
 )
 
-// This file has the cache through which consumers read remote segments. Its entries are runs. A run holds consecutive batches of one
-// segment in memory, and knows how far its consumer has read. A load is one download that extends a run. A lease lends some
-// of its batches to a fetch response. A mark is a boundary between two batches: a byte position, and the offset there.
-
 const (
 	// idleAfter is how long a run, or the part of it that a fetch response sends, must be unused before a load may take its memory.
 	idleAfter = time.Second
@@ -39,8 +35,8 @@ type cache struct {
 	indexes  *indexes
 	failures *failures
 	stats    *stats
-	isListed func(s *remote.Segment, offset int64) bool // reports whether the catalog of remote segments still has the offset
-	turns    *turns                                     // a semaphore that keeps downloads from using all processors
+	isListed func(s *remote.Segment, offset int64) bool // reports whether the catalog still has the offset
+	turns    *turns
 	// workingBytes is how much memory the runs use in any case. They take more only as far as consumers gain by it.
 	workingBytes int64
 	maxRuns      int
@@ -125,10 +121,10 @@ func (c *cache) recordConsumerRead(r *run) {
 
 // evict frees the memory of a run that is not busy. The run remembers where its consumer goes on.
 func (c *cache) evict(r *run) {
-	r.restartAt(&c.memory, r.consumerMark) // frees the batches
-	r.setAbortedList(&c.memory, nil)       // frees the list of aborted transactions
-	r.readAheadEnd = 0                     // cancels the read-ahead
-	r.bytesReadInSequence = 0              // loads grow with this count, so the next one is small again
+	r.restartAt(&c.memory, r.consumerMark)
+	r.setAbortedList(&c.memory, nil)
+	r.readAheadEnd = 0
+	r.bytesReadInSequence = 0 // loads grow with this count, so the next one is small again
 	c.dropBody(r)
 	if r.queue == &c.aheadQueue { // a run that a consumer waits for keeps its place in the queue for loads
 		r.leaveQueue()

@@ -17,8 +17,6 @@ import (
 // The checksum does not cover a batch's base offset, length and leader epoch, so these are checked in other ways. A wrong
 // length gives a wrong checksum. The epoch must be the one that the segment's metadata has for the offset. The offsets
 // must lie between those of the neighbouring batches.
-//
-// Positions count bytes from the start of the segment. A mark is a boundary between two batches: a position, and the offset there.
 type checker struct {
 	segment   *remote.Segment
 	minOffset int64 // the first offset that is served; the download may begin with earlier batches
@@ -32,7 +30,7 @@ type checker struct {
 	txns          txnTracker // finds the aborted transactions among the checked batches
 }
 
-// newChecker returns the checker for one download. It continues after the checked batches of r, the cached part of the segment.
+// newChecker returns the checker for one download. It continues after the checked batches of r.
 func (r *run) newChecker() checker {
 	return checker{
 		segment:       r.segment,

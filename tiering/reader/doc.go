@@ -1,9 +1,10 @@
-// Package reader reads the records that only tiered storage has.
+// Package reader reads the records that only tiered storage has. Package tiering defines the words of remote segments.
 //
 // # Runs
 //
 // A "run" is a sequence of consecutive batches of one remote segment in memory. A "load" is a download that extends a run
-// at its end. It checks each batch before a read can see it.
+// at its end. It checks each batch before a read can see it. A position counts bytes from the start of the segment. A "mark" is a
+// boundary between two batches: a position, and the offset there.
 //
 // A read never waits, because a waiting fetch is continued by the goroutine that wakes it, which may be a producer's.
 // If no run has the offset, the read starts a load and returns. The load later wakes the partition's fetches. The more a

@@ -8,16 +8,15 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
 )
 
-// A run holds consecutive batches of one remote segment in memory pages, and a load is one download that extends a run. This file
-// copies the bytes from the store's response (l.body) into the pages. It checks each batch before consumers can see it. A position
-// counts bytes in the segment. A mark is a boundary between two batches: a position, and the offset there.
+// This file copies the bytes of a load from the store's response (l.body) into the run's pages. It checks each batch before
+// consumers can see it.
 
 // stepPages is how many pages a load reads at most in one step. Consumers get the batches after each step.
 const stepPages = 8
 
 // download reads up to the position l.plan.to. The caller does not hold the cache's lock.
 func (l *load) download(ctx context.Context) error {
-	if l.plan.verifyOnly { // the next batch claims to be huge, which may be damage; check it without keeping its bytes
+	if l.plan.verifyOnly {
 		position := l.checker.checkedEnd.position
 		if err := l.open(ctx, position); err != nil {
 			return err
@@ -79,12 +78,12 @@ func (l *load) step() error {
 	var readErr, checkErr error
 	l.marks = l.marks[:0]
 	for l.downloadedEnd < to && readErr == nil && checkErr == nil {
-		sysmon.Enter() // makes frequent system calls cheaper; see package sysmon
+		sysmon.Enter()
 		var n int
 		n, readErr = io.ReadFull(l.body, b.piece(l.downloadedEnd, to))
 		l.downloadedEnd += int64(n)
 		l.marks, checkErr = l.checker.advance(&b, l.downloadedEnd, l.marks)
-		l.work.Yield() // offers the processor to other threads from time to time
+		l.work.Yield()
 	}
 	l.body.position = l.downloadedEnd
 	l.publish()
@@ -123,7 +122,7 @@ func (l *load) publish() {
 	l.cache.mu.Lock()
 	defer l.cache.mu.Unlock()
 	r := l.run
-	wasAwaited := r.awaited() // a consumer waits for the next batch
+	wasAwaited := r.awaited()
 	r.marks = append(r.marks, l.marks...)
 	r.downloadedEnd = l.downloadedEnd
 	l.checker.saveTo(r)

@@ -6,8 +6,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/remote"
 )
 
-// A run holds consecutive batches of one remote segment in memory. Before its first download ("load"), this file finds out how the
-// segment is stored, and at which byte position the run begins.
+// Before a run's first load, this file finds out how the segment is stored, and at which position the run begins.
 
 // layout says how to download a segment. It comes from the offset index, and from the manifest, which describes how the segment is stored.
 type layout struct {

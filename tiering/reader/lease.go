@@ -9,8 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// lease lends a range of downloaded batches to a response, without a copy. The batches are in a "run", the cached part of
-// a remote segment. A position counts bytes in the segment. A mark is a boundary between two batches: a position and an offset.
+// lease lends a range of downloaded batches to a response, without a copy.
 //
 // The cache keeps the lent bytes as long as the response is being sent. If the client stops reading for the duration idleAfter,
 // the cache may evict them. When the client goes on, the lease downloads them again, into a "private" run of its own
@@ -20,10 +19,10 @@ import (
 type lease struct {
 	cache      *cache
 	run        *run
-	layout     *layout // what the segment's manifest and index say; kept for a private run
-	start, end mark    // the range that is lent
-	readOffset int64   // the offset of the read that has created the lease
-	partial    bool    // the caller might use only the first batch, so Release must not mark the range as consumed
+	layout     *layout
+	start, end mark  // the range that is lent
+	readOffset int64 // the offset of the read that has created the lease
+	partial    bool  // the caller might use only the first batch, so Release must not mark the range as consumed
 
 	// The cache must keep the bytes from heldPosition on. It begins at start. A reload sets it to the byte that is needed then, and a
 	// read of earlier bytes lowers it again.
@@ -84,7 +83,7 @@ func (l *lease) beginLending(position int64, n int) ([]byte, error) {
 		}
 	}
 	b := l.run.piece(position, min(position+int64(n), l.end.position, l.run.checkedEnd().position))
-	c.recordUse(l.run)                             // sets run.usedAt to now
+	c.recordUse(l.run)
 	l.heldPosition = min(l.heldPosition, position) // after a reload, the caller may still go back to earlier bytes
 	l.usedAt = l.run.usedAt
 	l.lending = true

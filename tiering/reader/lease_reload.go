@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// A lease lends batches to a fetch response. They are in a run, the cached part of a remote segment. If the client stops reading, the
-// cache may evict them. When the client goes on, this file downloads them again, into a "private" run that it adds for the lease.
+// When a client goes on after the cache has evicted the batches of its lease, this file downloads them again, into a private run that
+// it adds for the lease.
 //
-// A position counts bytes in the segment. A mark is a boundary between two batches: a position, and the offset there. The lease lends
-// the batches between the marks l.start and l.end. A run can serve those between its marks firstMark() and checkedEnd().
+// The lease lends the batches between the marks l.start and l.end. A run can serve those between its marks firstMark() and
+// checkedEnd().
 //
 // The callers of all functions hold the cache's lock.
 

@@ -9,25 +9,25 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
 )
 
-// load is one download that extends a run: the consecutive batches of a remote segment that are in memory. It is a background job.
-// startLoad reserves its memory, perform downloads without the cache's lock, and finish stores the result with the lock.
+// load is one download that extends a run. It is a background job. startLoad reserves its memory, perform downloads without the
+// cache's lock, and finish stores the result with the lock.
 //
 // The length in a batch's header might be damaged. So a batch that claims to be huge first gets a load with plan.verifyOnly, which
 // verifies the checksum and keeps no bytes. Only a second load reserves the memory for that batch.
 //
-// Positions count bytes in the segment. One goroutine owns a load.
+// One goroutine owns a load.
 type load struct {
 	cache         *cache
 	run           *run
-	plan          plan    // where the load ends, and how much memory it needs
+	plan          plan
 	reservedPages []*page // they are not in the run yet
-	storeRequest          // has body, the store's response
+	storeRequest
 
 	startPosition int64
-	downloadedEnd int64      // the position that the download has reached, which may be inside a batch
-	checker       checker    // verifies the downloaded batches; its checkedEnd is the end of the last valid one
-	marks         []mark     // the boundaries between batches that checker has just found; the slice is reused
-	work          yield.Work // offers the processor to other threads from time to time
+	downloadedEnd int64   // the position that the download has reached, which may be inside a batch
+	checker       checker // verifies the downloaded batches; its checkedEnd is the end of the last valid one
+	marks         []mark  // the boundaries between batches that checker has just found; the slice is reused
+	work          yield.Work
 }
 
 func (l *load) downloadedBytes() int64 { return l.downloadedEnd - l.startPosition }
@@ -103,8 +103,8 @@ func (c *cache) handleFailedLoad(r *run, err error) error {
 	// If the offset index has pointed to the batch that seems damaged, the index may be wrong instead.
 	isIndexedBatch := r.layout.indexPosition > 0 && r.checkedEnd().position == r.layout.indexPosition
 	if isIndexedBatch && errors.Is(err, objects.ErrDamaged) {
-		r.layout = nil     // makes the cache look up the run's first position again
-		r.readAheadEnd = 0 // cancels the read-ahead
+		r.layout = nil // makes the cache look up the run's first position again
+		r.readAheadEnd = 0
 		r.badIndexes++
 		return errUnfinished
 	}

@@ -11,8 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/remote"
 )
 
-// This file finds the remote segment that has an offset. The catalog has a table of each partition's remote segments. A log's Lineage
-// says which leader epoch wrote which offsets, and so which segments belong to the log.
+// This file finds the remote segment that has an offset.
 
 // catalogTimeout is how long fetches wait for the list of segments before they get an error.
 const catalogTimeout = 30 * time.Second
@@ -68,7 +67,7 @@ type segmentLookup struct {
 
 func (j *segmentLookup) perform(ctx context.Context) error {
 	_, _, err := j.reader.find(ctx, j.log, j.offset)
-	j.reader.cache.updateReadStatusAt(ctx, j.log.Partition, j.offset, err) // sets or clears what Reader.Failure reports
+	j.reader.cache.updateReadStatusAt(ctx, j.log.Partition, j.offset, err)
 	return err
 }
 

@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// This file frees memory for a download. A run holds consecutive batches of one remote segment in memory (run.go), and a load is
-// one download that extends a run. A run waits for its load in cache.awaitedQueue if a consumer waits for it, and otherwise in
-// cache.aheadQueue, which is for reading ahead.
+// This file frees memory for a download. A run waits for its load in cache.awaitedQueue if a consumer waits for it, and
+// otherwise in cache.aheadQueue, which is for reading ahead.
 //
 // The callers of all functions hold the cache's lock.
 
@@ -72,7 +71,7 @@ func (c *cache) freeConsumedBatches(needy *run, lacks, keepFrom func(*run) int64
 		usedBefore := c.memory.used
 		r.dropConsumed(&c.memory, missing, keepFrom(r), now)
 		readToEnd := r.firstMark().offset > r.segment.End // all batches up to the segment's end have been read and freed
-		if readToEnd && r != needy && !r.busy(now) {      // busy: background work or a fetch response uses the run
+		if readToEnd && r != needy && !r.busy(now) {
 			c.remove(r)
 		}
 		if c.memory.used != usedBefore || r == needy { // a change of needy itself may change the size of its load
@@ -92,9 +91,9 @@ func (c *cache) freeIncompleteBatches(needy *run, sparedBytes int64) {
 		}
 		incompleteBytes += r.memoryBytes()
 		if incompleteBytes > sparedBytes {
-			r.dropUnchecked(&c.memory) // frees the incomplete batch
-			r.bytesReadInSequence = 0  // so that its next load is small
-			c.dropBody(r)              // the next tick closes its open response from the store
+			r.dropUnchecked(&c.memory)
+			r.bytesReadInSequence = 0 // so that its next load is small
+			c.dropBody(r)             // the next tick closes its open response from the store
 		}
 	}
 }

@@ -7,9 +7,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// This file finds batches in a run, which holds consecutive batches of one remote segment in memory. A position counts bytes from the
-// start of the segment. A run has a sparse index (r.marks) that relates positions to offsets. A search walks over the batch headers
-// from the nearest mark. The last mark, r.checkedEnd(), is the end of the batches that may be served.
+// This file finds batches in a run. A run has a sparse index (r.marks) that relates positions to offsets. A search walks over the
+// batch headers from the nearest mark. The last mark, r.checkedEnd(), is the end of the batches that may be served.
 
 // mark is a boundary between two batches.
 type mark struct {

@@ -6,8 +6,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// This file has the memory for the bytes that are downloaded from segments in tiered storage.
-
 // pageSize is the unit of memory. All pages have the same size, so any free page fits any download.
 const pageSize = 64 << 10
 

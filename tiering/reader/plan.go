@@ -1,7 +1,6 @@
 package reader
 
-// This file chooses the size of a load: one download that extends a run, which holds consecutive batches of a remote segment.
-// A position counts bytes in the segment. A load usually stops inside of a batch, so a run has three positions near its end:
+// This file chooses the size of a load. A load usually stops inside of a batch, so a run has three positions near its end:
 //
 //	checkedEnd().position  the end of the last whole, checked batch
 //	downloadedEnd          the end of the downloaded bytes

@@ -11,20 +11,19 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/remote"
 )
 
-// This file serves reads from runs. A run holds consecutive, downloaded batches of one remote segment in memory.
+// This file serves reads from runs.
 //
 // Read never waits. If something that it needs is not in memory, it starts a background task, and returns replica.ErrDownloading. The
 // task then wakes the partition's fetches, which read again.
 
-// query combines a RemoteRead with the segment that contains the requested offset. If RemoteRead.Partial is set, the caller might use
-// only the first batch of the result. log.Lineage says which leader epoch wrote which offsets, and selects the segment.
+// query combines a RemoteRead with the segment that contains the requested offset.
 //
 // The end of a segment need not belong to the log. For example, a leader uploads the offsets 0 to 99, and an unclean election then
 // picks a replica that has only 0 to 79. The new leader writes other records from 80 on, so segmentLast is 79.
 type query struct {
 	replica.RemoteRead
 	log         replica.RemoteLog
-	table       *remote.Table   // the catalog's list of the partition's segments
+	table       *remote.Table
 	segment     *remote.Segment // nil if the table is not loaded, or has no segment with the offset
 	segmentLast int64           // the last offset of the segment that belongs to the log
 	blocking    bool            // the query is from ReadAndWait
@@ -103,8 +102,7 @@ func (r *Reader) readSegment(p *partition, q *query) (result replica.RemoteResul
 			return result, replica.ErrDownloading
 		}
 	}
-	c.recordConsumerRead(run) // also counts the consumer among those that share the memory
-	// A run remembers where its consumer reads. A mark is a boundary between two batches: a byte position, and the offset there.
+	c.recordConsumerRead(run)
 	startMark, firstHeader, found := run.moveConsumerTo(q.Offset)
 	switch {
 	case !found && !run.reachesSegmentEnd(): // the batch is not downloaded yet
@@ -144,11 +142,11 @@ func (r *Reader) serveBatches(
 		result.Aborted = run.abortedList.between(q.Offset, endMark.offset)
 		result.AbortedFrom = run.abortedList.localFrom // if not 0, the caller must also search the local log from this offset on
 	}
-	leased := c.lease(run, startMark, endMark, q.Partial) // lends the run's bytes to the response, without a copy
+	leased := c.lease(run, startMark, endMark, q.Partial)
 	result.Range = commitlog.RangeOf(leased, startMark.position, int(endMark.position-startMark.position), firstHeader.Base)
 	result.Next = endMark.offset
 	readAheadFrom := endMark
-	if q.Partial { // the caller might use only the first batch
+	if q.Partial {
 		readAheadFrom = startMark.after(firstHeader)
 	}
 	r.readAhead(run, readAheadFrom.position, q)
@@ -165,7 +163,7 @@ func (q *query) byteLimit(firstHeader commitlog.BatchHeader) int64 {
 
 // firstLoadBytes returns how many bytes to download for a read that has missed the cache: about as many as the read will use.
 func (q *query) firstLoadBytes() int64 {
-	if q.Partial { // the caller might use only the first batch
+	if q.Partial {
 		return minLoad
 	}
 	return min(max(int64(q.MaxBytes), minLoad), maxFirstLoad)

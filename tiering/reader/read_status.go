@@ -36,8 +36,8 @@ func (c *cache) reportFailure(ctx context.Context, s *remote.Segment, offset int
 // isListed tells a real failure of a download from one that retention has caused by deleting the segment. The cache reports a failed
 // download only if isListed returns true.
 //
-// The result is true if the catalog still lists s, or another copy that has the offset in the same leader epoch. It is false if the
-// catalog is not available. An offset beyond s counts as the last offset of s.
+// The result is true if the catalog still lists s, or another segment that has the offset in the same leader epoch. It is false if
+// the catalog is not available. An offset beyond s counts as the last offset of s.
 func (r *Reader) isListed(s *remote.Segment, offset int64) bool {
 	table, err := r.catalog.Table(r.noWait, *s.Partition)
 	offset = min(offset, s.End)

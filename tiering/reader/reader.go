@@ -43,8 +43,8 @@ type Config struct {
 	Logger    *slog.Logger                // nil discards all messages
 }
 
-// Reader implements replica.RemoteReader. It serves reads from runs: downloaded batches of one remote segment (run.go).
-// It is safe for concurrent use. It has goroutines and memory only while there are reads.
+// Reader implements replica.RemoteReader. It is safe for concurrent use. It has goroutines and memory only while there are
+// reads.
 type Reader struct {
 	budget        int64 // the memory limit in bytes
 	catalog       Catalog

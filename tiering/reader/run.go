@@ -7,11 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/remote"
 )
 
-// A run holds consecutive batches of one remote segment in memory. A "load" is one download that extends a run at its end. It checks
-// each batch for damage, and only checked batches are served. The run shrinks again when the cache needs memory (run_memory.go).
-//
-// A position counts bytes from the start of the segment. A mark is a boundary between two batches: a position, and the offset there.
-
 // run is the cached part of a segment. Most of its fields are in the embedded structs, which follow below. The cache's lock guards
 // them all. These points of a run are in ascending order:
 //
@@ -38,7 +33,7 @@ type run struct {
 
 // runBatches has the downloaded bytes of a run.
 type runBatches struct {
-	buffer               // base and pages
+	buffer
 	marks         []mark // the batches between the first and the last mark are checked, and may be served
 	downloadedEnd int64
 	nextCheckEnd  int64 // the check of the next batch needs the bytes up to this position
@@ -71,9 +66,7 @@ type runLoadState struct {
 	loadedAt   time.Time
 	layout     *layout // nil until the manifest and the offset index were read
 	badIndexes int     // how often the offset index has led to no valid batch
-	// The length in a batch's header might be damaged. So a huge batch is first downloaded without being kept, only to verify its
-	// checksum. That confirms the length, and a second load then gets the memory. confirmedEnd is the position at which the last
-	// batch that was confirmed in this way ends.
+	// confirmedEnd is the position at which the last batch ends whose length a load with plan.verifyOnly has confirmed.
 	confirmedEnd int64
 	body         *body // the store's response to the last load if it is still open, or nil
 }

@@ -5,19 +5,10 @@ import (
 	"time"
 )
 
-// This file frees the memory of a run, which holds consecutive batches of one remote segment in pages of a fixed size (run.go).
-// A position counts bytes in the segment, and a mark is a boundary between two batches. r.marks lists only some of the boundaries.
-// These points of a run are in ascending order:
-//
-//	base           the start of its first page
-//	firstMark()    its first batch
-//	consumerMark   where the consumer reads; dropConsumed frees the batches before it
-//	checkedEnd()   the end of the last whole, verified batch; dropUnchecked frees the bytes after it
-//	downloadedEnd  the end of the bytes that downloads ("loads") have brought
+// This file frees the memory of a run. The comment of the type run lists its points in their order.
 
-// heldFrom returns the lowest position that an active lease still needs. A lease lends batches to a fetch response. It is active while
-// its bytes are being used (l.lending), and until idleAfter has passed since its last use. Without an active lease, heldFrom returns
-// math.MaxInt64 and false.
+// heldFrom returns the lowest position that an active lease still needs. It is active while its bytes are being used (l.lending), and
+// until idleAfter has passed since its last use. Without an active lease, heldFrom returns math.MaxInt64 and false.
 func (r *run) heldFrom(now time.Time) (position int64, held bool) {
 	position = math.MaxInt64
 	for _, l := range r.leases {

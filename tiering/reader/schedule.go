@@ -7,8 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
-// This file decides which download starts next. A run holds consecutive batches of one remote segment in memory, and a load is one
-// download that extends a run. The callers of all functions hold the cache's lock.
+// This file decides which download starts next. The callers of all functions hold the cache's lock.
 
 // loadQueues is the part of the cache that has the runs which wait for a load.
 type loadQueues struct {
@@ -60,7 +59,7 @@ func (c *cache) enqueue(r *run) {
 		r.place = queue.PushBack(r)
 		r.queuedAt = time.Now()
 		r.stallsWhenQueued = c.stalls
-		r.loadTask.retrying = r.loadTask.err != nil // the previous load has failed
+		r.loadTask.retrying = r.loadTask.err != nil
 	}
 }
 

@@ -37,7 +37,7 @@ type job interface {
 
 // startTask runs a job of a task in a goroutine, and then wakes the partition's reads. The caller holds the cache's lock.
 func (c *cache) startTask(p *partition, t *task, j job) {
-	t.retrying = t.err != nil // the previous attempt has failed
+	t.retrying = t.err != nil
 	started := c.goroutines.Go(func(ctx context.Context) {
 		err := j.perform(ctx)
 		c.mu.Lock()

@@ -8,8 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/quota"
 )
 
-// throttle applies remote.log.manager.fetch.max.bytes.per.second to the downloads from the remote store ("loads").
-// It also measures how long they wait. The lock of the cache that owns it guards it.
+// throttle applies remote.log.manager.fetch.max.bytes.per.second to the loads. It also measures how long they wait. The lock of
+// the cache that owns it guards it.
 type throttle struct {
 	settings    func() *remoteconfig.Config
 	rate        *quota.Replication // measures the bytes per second, as for throttled replication; the method exceeded creates it

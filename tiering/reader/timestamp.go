@@ -20,7 +20,7 @@ var notFound = replica.ListedOffset{Offset: -1, Timestamp: -1, LeaderEpoch: -1}
 // offset range [from, log.LocalStart). It implements replica.RemoteReader.
 func (r *Reader) OffsetForTimestamp(ctx context.Context, log replica.RemoteLog, timestamp, from int64) (replica.ListedOffset, error) {
 	for from < log.LocalStart {
-		s, last, err := r.find(ctx, log, from) // the segment with this offset, and its last offset
+		s, last, err := r.find(ctx, log, from)
 		if err != nil {
 			r.cache.updateReadStatusAt(ctx, log.Partition, from, err)
 			return notFound, err

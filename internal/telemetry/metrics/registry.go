@@ -1,8 +1,7 @@
-// Package metrics counts what a broker does, and writes it for Prometheus.
+// Package metrics counts what a broker does, and writes it for Prometheus. A family is all samples with one metric name.
 //
 // The components of the broker count in plain atomics. At start, each adds a function to the Registry, which reads its counters
 // whenever the metrics are requested. A metric therefore costs nothing until it is read, and this package imports no component.
-// ¶ As in Prometheus, a family is all samples with one metric name.
 package metrics
 
 import (

@@ -10,9 +10,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// The file of a segment is stored as one object, the log object. The file is divided into chunks of equal size. Compression and
-// encryption apply to each chunk separately, so that a reader can begin at any chunk. The chunk index says where each chunk is in
-// the object, and is stored in the segment's manifest.
+// The file of a segment is divided into chunks of equal size. Compression and encryption apply to each chunk separately, so that
+// a reader can begin at any chunk. The chunk index says where each chunk is in the object, and is stored in the segment's
+// manifest.
 
 const (
 	maxChunkBytes = 128 << 20 // the largest compressed or encrypted chunk, which must fit into memory

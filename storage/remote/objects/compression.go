@@ -47,6 +47,6 @@ func (z *zstdPool) decompress(dst, frame []byte) ([]byte, error) {
 	return decoder.DecodeAll(frame, dst[:0:len(dst)])
 }
 
-// maxStoredBytes returns the largest size that a chunk, a piece of a segment, can have after compression and encryption.
-// For data that cannot be compressed, it allows zstd an overhead of 1/256 and 128 bytes. Encryption adds sealBytes.
+// maxStoredBytes returns the largest size that a chunk can have after compression and encryption. For data that cannot be
+// compressed, it allows zstd an overhead of 1/256 and 128 bytes. Encryption adds sealBytes.
 func maxStoredBytes(chunkBytes int64) int64 { return chunkBytes + (chunkBytes >> 8) + 128 + sealBytes }

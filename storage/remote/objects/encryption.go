@@ -12,9 +12,8 @@ import (
 	"strings"
 )
 
-// If encryption is configured, each uploaded segment gets a random AES key of its own, the data key. The segment is encrypted in
-// pieces, called chunks. The data key is in turn encrypted ("wrapped") with one of the operator's RSA key pairs. keyPairs
-// maps ids to these pairs. The wrapped key is stored in the manifest, the JSON object that describes the segment.
+// If encryption is configured, each uploaded segment gets a random AES key of its own, the data key. The data key is in turn
+// encrypted ("wrapped") with one of the operator's RSA key pairs. The wrapped key is stored in the manifest.
 
 const (
 	dataKeyBytes = 32 // also the length of encryptionJSON.AAD

@@ -13,8 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// keyPairs has the configured RSA keys, by id. An encrypted segment has a random data key, which is itself stored
-// encrypted with one of these keys, as "id:encrypted key".
+// keyPairs has the configured RSA keys, by id. A segment's data key is stored encrypted with one of these keys, as
+// "id:encrypted key".
 type keyPairs map[string]*rsa.PrivateKey
 
 func readKeyPairs(settings remoteconfig.Objects, fsys vfs.FS) (keyPairs, error) {

@@ -10,10 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/remote"
 )
 
-// A segment in the bucket consists of three objects. The log object has the segment's file, in chunks that may be compressed
-// and encrypted. The indexes object has the other files, one after the other. The manifest, in JSON, says where each chunk and
-// each index is. The format is that of Aiven's tiered storage plugin for Kafka.
-
 const (
 	maxManifestBytes = 4 << 20
 	maxIndexBytes    = 256 << 20
@@ -58,7 +54,7 @@ func (m *Manifest) IndexSize(kind IndexKind) int64 {
 // ObjectSize returns the size that the object with LogSuffix or IndexesSuffix must have.
 func (m *Manifest) ObjectSize(suffix string) (size int64) {
 	if suffix == LogSuffix {
-		return m.chunks.position(m.chunks.count()) // the position after the last chunk
+		return m.chunks.position(m.chunks.count())
 	}
 	for _, e := range m.indexes {
 		size = max(size, int64(e.Position)+int64(e.Size))
@@ -66,8 +62,8 @@ func (m *Manifest) ObjectSize(suffix string) (size int64) {
 	return size
 }
 
-// Alignment returns the unit, in bytes, in which Store.OpenLog downloads the file. It is 1 for a "plain" segment, which is
-// neither compressed nor encrypted, and otherwise the chunk size.
+// Alignment returns the unit, in bytes, in which Store.OpenLog downloads the file. It is 1 for a plain segment, and otherwise
+// the chunk size.
 func (m *Manifest) Alignment() int64 {
 	if m.chunks.plain() {
 		return 1

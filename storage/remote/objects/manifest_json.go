@@ -12,8 +12,7 @@ import (
 
 const manifestVersion = "1"
 
-// manifestJSON is the stored form of a manifest, the object that describes a remote segment. The format is that of Aiven's
-// tiered storage plugin for Kafka. Add no key, because the plugin refuses unknown ones.
+// manifestJSON is the stored form of a manifest. Add no key, because Aiven's tiered storage plugin refuses unknown ones.
 type manifestJSON struct {
 	Version     string          `json:"version"`
 	Chunks      chunkIndexJSON  `json:"chunkIndex"`
@@ -31,7 +30,7 @@ type indexesJSON struct {
 	Txn      *extent `json:"transaction"`
 }
 
-// extent is the place of one index. All indexes of a segment are stored one after the other in a single object.
+// extent is the place of one index.
 type extent struct {
 	Position int32 `json:"position"`
 	Size     int32 `json:"size"`

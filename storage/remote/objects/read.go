@@ -10,15 +10,11 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/remote"
 )
 
-// A remote segment consists of three objects, whose keys differ in their suffix: the log, all indexes together, and the
-// Manifest, which says where things are in the other two. The log object has the segment's file as it is ("plain"), or in
-// chunks that are compressed or encrypted one by one. Manifest.key is the encryption key.
-
 // get opens a range of one of a segment's objects. It also returns the object's key.
 func (s *Store) get(
 	ctx context.Context, segment *remote.Segment, suffix string, position, length int64,
 ) (body io.ReadCloser, objectKey string, err error) {
-	stem, err := s.stem(segment) // the object key without its suffix
+	stem, err := s.stem(segment)
 	if err != nil {
 		return nil, "", err
 	}
@@ -55,7 +51,7 @@ func (s *Store) ReadIndex(ctx context.Context, segment *remote.Segment, m *Manif
 	if m.checksums != nil && m.checksums[kind] != checksum(index) {
 		return nil, s.damaged(objectKey, fmt.Errorf("the checksum of the %v is wrong", kind))
 	}
-	if index, err = m.key.open(index); err != nil { // decrypts, if the segment is encrypted
+	if index, err = m.key.open(index); err != nil {
 		return nil, s.damaged(objectKey, fmt.Errorf("the %v: %w", kind, err))
 	}
 	return index, nil
@@ -135,7 +131,7 @@ func (d *chunkDecoder) next() ([]byte, error) {
 	if _, err := io.ReadFull(d.body, chunk); err != nil {
 		return nil, err
 	}
-	chunk, err := d.manifest.key.open(chunk) // decrypts, if the segment is encrypted
+	chunk, err := d.manifest.key.open(chunk)
 	if err == nil && c.compressed {
 		chunk, err = d.store.zstd.decompress(d.buffers.original, chunk)
 	}

@@ -1,7 +1,11 @@
-// Package objects stores log segments in a bucket, in the format of Aiven's tiered storage plugin.
+// Package objects stores log segments in a bucket, in the format of Aiven's tiered storage plugin for Kafka.
 //
-// A segment is three objects: the log, the indexes and a manifest. The manifest is uploaded last and deleted first, so
-// a segment with a manifest is complete. The log is cut into chunks, which may be compressed and encrypted.
+// A segment is three objects. The log object has the segment's file. The indexes object has the other files, one after the
+// other. The manifest, in JSON, says where each chunk and each index is. It is uploaded last and deleted first, so a segment
+// with a manifest is complete.
+//
+// The segment's file is cut into chunks, which may be compressed, and encrypted (sealed) with a data key of the segment's own.
+// A segment with neither is plain.
 package objects
 
 import (

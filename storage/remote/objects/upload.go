@@ -12,10 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket"
 )
 
-// A segment is stored as three objects: its log, its indexes, and a JSON manifest that describes both. The manifest is uploaded
-// last, so a segment with a manifest is complete. The log is divided into chunks. If the settings ask for it, each chunk is
-// compressed, and encrypted ("sealed") with a data key of the segment's own. A log with neither is "plain".
-
 // Files has the content of a segment.
 type Files struct {
 	Log                                      *io.SectionReader
@@ -57,8 +53,8 @@ func (s *Store) Upload(ctx context.Context, segment *remote.Segment, files Files
 		return nil, err
 	}
 	manifest = appendChecksums(manifest, sums)
-	// The local segment will be deleted, so the copy must be readable. Decoding the manifest checks that it is within the
-	// limits of the code that reads it.
+	// The local segment will be deleted, so the remote segment must be readable. Decoding the manifest checks that it is within
+	// the limits of the code that reads it.
 	if _, err := s.decodeManifest(manifest, segment); err != nil {
 		return nil, fmt.Errorf("cannot upload %v, because its manifest would be unreadable: %w", segment, err)
 	}
@@ -68,7 +64,7 @@ func (s *Store) Upload(ctx context.Context, segment *remote.Segment, files Files
 	if err := s.putBytes(ctx, stem+ManifestSuffix, manifest); err != nil {
 		return nil, err
 	}
-	logBytes := chunks.position(chunks.count()) // the position after the last chunk
+	logBytes := chunks.position(chunks.count())
 	totalBytes := logBytes + int64(len(indexes)+len(manifest))
 	return s.customMetadata(segment, totalBytes)
 }
@@ -82,7 +78,7 @@ func (s *Store) putBytes(ctx context.Context, objectKey string, data []byte) err
 func (s *Store) putLog(ctx context.Context, objectKey string, log *io.SectionReader, key *dataKey) (*chunkIndex, error) {
 	c := &chunkIndex{fileBytes: log.Size(), chunkBytes: int64(s.settings.ChunkBytes)}
 	if key != nil {
-		c.overhead = sealBytes // what encryption adds to each chunk
+		c.overhead = sealBytes
 	}
 	size := c.position(c.count()) // the size of the object, unless it is compressed
 	compress := s.settings.Compress && log.Size() > 0

@@ -12,8 +12,8 @@ const pageSize = 4096
 // replaces it with a new page.
 var zeros [pageSize]byte
 
-// content is the content of a file in the in-memory file system of tests. Pages that were neither written nor allocated are
-// missing and read as zeros, so that Kafka's sparse index files take no memory.
+// content is the content of a file in a Mem. Pages that were neither written nor allocated are missing and read as zeros, so
+// that Kafka's sparse index files take no memory.
 type content struct {
 	pages map[int64]*[pageSize]byte
 	size  int64

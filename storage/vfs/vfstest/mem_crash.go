@@ -6,11 +6,6 @@ import (
 	"slices"
 )
 
-// A Mem is a file system in memory that tracks what is durable.
-// A directory has its current entries (names) and its durable ones (disk). A file has its current
-// content (data), its durable content (durable), and the operations between them (unsynced). Mem.pending has the unsynced
-// creations, removals and renames.
-
 // Crash returns a possible state of the disk after a power loss at this moment, as a new file
 // system where everything is durable and nothing is open or locked. It has everything that was
 // synced. Each unsynced operation on a name and each unsynced truncation may be lost or not. Of

@@ -10,10 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// memFile is an open file of a Mem, the in-memory file system with which tests simulate crashes and full disks.
-//
-// Its node has the content twice: data is what readers see, and durable is what surely survives a power failure. Each change goes
-// to data, and is recorded in the list unsynced. Sync applies that list to durable.
+// memFile is an open file of a Mem.
 type memFile struct {
 	fs                 *Mem
 	node               *memNode
@@ -115,7 +112,7 @@ func (m *Mem) truncate(n *memNode, size int64) {
 	n.data.truncate(size)
 	m.used += n.data.blocks() - before
 	n.mtime = time.Now()
-	n.unsynced = append(n.unsynced, dataOp{off: size, at: n.mtime}) // a dataOp without data is a truncation
+	n.unsynced = append(n.unsynced, dataOp{off: size, at: n.mtime})
 }
 
 func (f *memFile) Sync() error {
@@ -154,7 +151,7 @@ func (f *memFile) Close() error {
 	f.closed = true
 	f.fs.open--
 	f.node.opens--
-	f.fs.free(f.node) // frees its disk space only if the file was removed, and this was its last user
+	f.fs.free(f.node)
 	return nil
 }
 

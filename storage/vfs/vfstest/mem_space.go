@@ -69,7 +69,7 @@ func (m *Mem) allocate(node *memNode, size int64) bool {
 	op := dataOp{off: room, allocate: true, at: time.Now()} // allocates the blocks up to room
 	op.apply(&node.data)
 	m.used += node.data.blocks() - before
-	node.unsynced = append(node.unsynced, op) // until the next sync, a simulated crash may undo it
+	node.unsynced = append(node.unsynced, op)
 	return room == size
 }
 

@@ -167,7 +167,7 @@ func (r *Tier) Sync(ctx context.Context, p remote.Partition) (*remote.Table, err
 	return r.Table(ctx, p)
 }
 
-// Offload copies the rolled segments of a tiered log, and applies its local retention.
+// Offload uploads the rolled segments of a tiered log, and applies its local retention.
 func (r *Tier) Offload(t testing.TB, tp protocol.TopicPartition, log *commitlog.Log) {
 	t.Helper()
 	p := remote.Partition{TopicPartition: tp, TopicID: log.Metadata.TopicID()}
@@ -176,7 +176,7 @@ func (r *Tier) Offload(t testing.TB, tp protocol.TopicPartition, log *commitlog.
 		if err != nil {
 			t.Fatal(err)
 		}
-		if f == nil { // no further segment is ready to be copied
+		if f == nil { // no further segment is ready to be uploaded
 			break
 		}
 		s := &remote.Segment{
@@ -202,7 +202,7 @@ func (r *Tier) Offload(t testing.TB, tp protocol.TopicPartition, log *commitlog.
 	}
 }
 
-// Add uploads a segment, and adds it to the partition's table as a finished copy. It sets the segment's id and size.
+// Add uploads a segment, and adds it to the partition's table as finished. It sets the segment's id and size.
 func (r *Tier) Add(t testing.TB, s *remote.Segment, files objects.Files) {
 	t.Helper()
 	binary.BigEndian.PutUint64(s.ID[:], r.segments.Add(1))
