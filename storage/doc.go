@@ -4,7 +4,7 @@
 //
 // # Words
 //
-// Package commitlog defines the words of a single log.
+// Package commitlog defines the words of a single log, and package mirror those of mirrors.
 //
 //   - Damage is bytes on a disk that fail a check. The scrubber reads all logs again and again to find it.
 //   - A log is in doubt if it may lack records that this broker has acknowledged, for example after a power failure.

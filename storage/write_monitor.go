@@ -20,8 +20,7 @@ const (
 // Such a disk must delay only its own partitions. So code that serves several directories checks Hangs, and does not get stuck
 // on this one.
 //
-//   - A stall ends when the directory has not hung for recoveryTime, or for gracchus.log.dir.stall.timeout.ms if that is
-//     shorter.
+// A stall ends when the directory has not hung for recoveryTime, or for gracchus.log.dir.stall.timeout.ms if that is shorter.
 //
 // Any goroutine may call the methods begin and end, but only one calls update.
 type writeMonitor struct {

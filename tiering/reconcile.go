@@ -27,8 +27,8 @@ var errNoCompleteSegment = errors.New("neither " + remoteconfig.MetadataTopicNam
 // A remote segment belongs to this log only where its epochs match the lineage. Elsewhere it has records that an unclean election has
 // removed.
 //
-// If the log lacks epochs, either their file was lost, and a remote segment can supply them. Or records were deleted on purpose, and a
-// crash has brought back the older start offset, which is then raised again.
+// A log can lack epochs for two reasons. Either their file was lost, and a remote segment can supply them. Or records were deleted on
+// purpose, and a crash has brought back the older start offset, which is then raised again.
 type reconciler struct {
 	wasComplete bool      // the last run has found no gap to close
 	checkedUpTo int64     // the table has no gap below this offset

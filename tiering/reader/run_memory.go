@@ -7,8 +7,8 @@ import (
 
 // This file frees the memory of a run. The comment of the type run lists its points in their order.
 
-// heldFrom returns the lowest position that an active lease still needs. It is active while its bytes are being used (l.lending), and
-// until idleAfter has passed since its last use. Without an active lease, heldFrom returns math.MaxInt64 and false.
+// heldFrom returns the lowest position that an active lease still needs. A lease is active while its bytes are being used (l.lending),
+// and until idleAfter has passed since its last use. Without an active lease, heldFrom returns math.MaxInt64 and false.
 func (r *run) heldFrom(now time.Time) (position int64, held bool) {
 	position = math.MaxInt64
 	for _, l := range r.leases {
