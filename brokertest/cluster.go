@@ -124,7 +124,7 @@ func (c *Cluster) start(ctx context.Context, dir string) (err error) {
 	if err := c.createTopics(ctx); err != nil {
 		return err
 	}
-	return c.settle(ctx, c.options.topics...) // waits until the metadata of each running broker is complete
+	return c.settle(ctx, c.options.topics...)
 }
 
 // stop stops everything, and shows the log if the test has failed.
@@ -199,7 +199,6 @@ func (c *Cluster) StartBroker(id int) {
 
 var errStopped = errors.New("the cluster has stopped: a cleanup that uses it must be registered after Start")
 
-// running returns the hosts whose brokers run.
 func (c *Cluster) running() []*host {
 	return lists.Filter(c.hosts, func(h *host) bool { return h.broker != nil })
 }

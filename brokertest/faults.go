@@ -97,7 +97,6 @@ func (c *Cluster) MoveLeader(topic string, partition int32) (leader int) {
 	return leader
 }
 
-// withFaults is tryWithFaults, and fails the test after an error.
 func (c *Cluster) withFaults(do func(context.Context, *kgo.Client) error) {
 	c.t.Helper()
 	if err := c.tryWithFaults(do); err != nil {

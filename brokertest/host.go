@@ -73,7 +73,7 @@ func (h *host) start(ctx context.Context) error {
 // newEnv returns what the next broker of this host may use.
 func (h *host) newEnv() broker.Env {
 	env := broker.HostEnv(h.logger(h.cluster.log))
-	env.FS = quickFS{env.FS} // never waits for the disk
+	env.FS = quickFS{env.FS}
 	// A broker in a test does not need these optional parts: the socket for local commands, and the lookup of ZooKeeper's host name.
 	env.ListenLocal = nil
 	env.Resolve = nil

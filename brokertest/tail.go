@@ -8,7 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// tail keeps the end of a log.
 type tail struct {
 	mu      sync.Mutex
 	text    []byte

@@ -17,7 +17,6 @@ import (
 // startLimit is how long a cluster may take to create the topics, and to agree on its state.
 const startLimit = 30 * time.Second
 
-// createTopics creates the topics of the options, after all brokers have started.
 func (c *Cluster) createTopics(ctx context.Context) error {
 	if len(c.options.topics) == 0 {
 		return nil
@@ -78,7 +77,7 @@ func (c *Cluster) settle(ctx context.Context, created ...topic) error {
 			if err == nil {
 				err = unsettled(resp, len(running), created)
 			}
-			if err == nil { // this broker's metadata is complete
+			if err == nil {
 				break
 			}
 			if async.Sleep(ctx, 2*time.Millisecond) != nil {

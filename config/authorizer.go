@@ -9,9 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security"
 )
 
-// In this file, the map "given" has the properties as the user has written them. v has the parsed values of the known
-// properties, with their defaults. brokerTable describes the known properties.
-
 // Authorizer has the settings of authorization.
 type Authorizer struct {
 	Enabled       bool                 // authorizer.class.name is set; otherwise everybody may do everything
@@ -143,7 +140,6 @@ func aclZooKeeperOf(v values, given map[string]string, java JVM, cluster *ZooKee
 	return &z, nil
 }
 
-// warnings returns what is probably wrong with the settings.
 func (a *Authorizer) warnings(given map[string]string) (list []string) {
 	if !a.Enabled {
 		for _, p := range authorizerProperties {

@@ -33,11 +33,9 @@ type Broker struct {
 	Offsets       Offsets
 	Groups        Groups
 	Transactions  Transactions
-	// RelayMemoryBytes (gracchus.relay.memory.bytes) limits the memory for relay topics, whose records the broker copies
-	// to other topics. 0 means a share of the heap limit.
+	// RelayMemoryBytes (gracchus.relay.memory.bytes) limits the memory for relay topics. 0 means a share of the heap limit.
 	RelayMemoryBytes int64
 
-	// A mirror copies topics from another cluster, its source.
 	MirrorSourcesDir     string            // gracchus.mirror.sources.dir
 	MirrorBytesPerSecond int64             // gracchus.mirror.max.bytes.per.second; 0 means no limit
 	Mirrors              map[string]string // the unparsed dynamic settings that define the mirrors; nil without any

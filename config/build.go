@@ -8,9 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/fault"
 )
 
-// In this file, given has the properties that were set, as text, and v has the parsed values of all
-// properties, including the defaults. For a property with a default, only given can tell whether the operator has set it.
-// For a property without a default, the second result of v.lookup tells that too.
+// For a property with a default, only given can tell whether the operator has set it. For a property without a default, the
+// second result of v.lookup tells that too.
 
 // build makes a Broker, the snapshot of all settings, from the merged broker properties. It also checks
 // the rules between properties.
@@ -122,7 +121,7 @@ func newBroker(v values, given map[string]string, java JVM) *Broker {
 		JVM:                  java,
 	}
 	if rack, isSet := v.lookup("broker.rack"); isSet && rack == "" {
-		b.EmptyRack = true // as in Kafka, the broker is in a rack with the name "", which differs from having no rack
+		b.EmptyRack = true
 	}
 	return b
 }

@@ -16,7 +16,6 @@ const cruiseControlReporter = "com.linkedin.kafka.cruisecontrol.metricsreporter.
 const (
 	metricReporters = "metric.reporters"
 
-	// cruiseControlPrefix begins the properties of the reporter.
 	cruiseControlPrefix     = "cruise.control.metrics."
 	cruiseControlTopic      = cruiseControlPrefix + "topic"
 	cruiseControlInterval   = cruiseControlPrefix + "reporter.metrics.reporting.interval.ms"
@@ -54,8 +53,7 @@ type CruiseControlTopic struct {
 	MinInSync         int16 // less than 1: the default of the cluster
 }
 
-// cruiseControlOf parses the reporter's settings. It returns nil if metric.reporters does not name the reporter. v has the
-// broker's parsed properties, and given has all properties as the operator wrote them.
+// cruiseControlOf parses the reporter's settings. It returns nil if metric.reporters does not name the reporter.
 func cruiseControlOf(v values, given map[string]string) (*CruiseControl, error) {
 	if !slices.Contains(v.list(metricReporters), cruiseControlReporter) {
 		return nil, nil

@@ -10,10 +10,9 @@ import (
 	"github.com/gracchus-mq/gracchus/config/ruleconfig"
 )
 
-// This file describes the configuration for DescribeConfigs. topicTable and brokerTable list the known properties. A broker
-// property gets its value from these layers, strongest first: this broker's dynamic configuration, that of the whole cluster,
-// server.properties, and the default in the table. The first three are layers.broker, layers.cluster and layers.static.
-// layers.values has the resulting values, and layers.current is the Broker that is built from these values.
+// This file describes the configuration for DescribeConfigs. The layers of a broker property are layers.broker, layers.cluster
+// and layers.static, strongest first, and then the default in the table. layers.values has the resulting values, and
+// layers.current is the Broker that is built from these values.
 
 // Entry is one property as DescribeConfigs shows it.
 type Entry struct {
@@ -109,7 +108,6 @@ func (s *Settings) DescribeClusterDefaults() []Entry {
 	return entries
 }
 
-// describe returns the entry of a broker property.
 func (l *layers) describe(name string) Entry {
 	p, isReadOnly := l.describedAs(name)
 	e := Entry{Name: name, Source: kmsg.ConfigSourceDefaultConfig, ReadOnly: isReadOnly}

@@ -6,9 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A broker property gets its value from these layers, strongest first: this broker's dynamic configuration (l.broker), that of the
-// whole cluster (l.cluster), server.properties (l.static), and the default in brokerTable.
-
 // Synonym is the value that one layer gives a property, under the property's name or an equivalent one.
 type Synonym struct {
 	Name   string

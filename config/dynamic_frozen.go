@@ -6,9 +6,6 @@ import (
 	"strings"
 )
 
-// Most properties of a listener are frozen while it is open. A new value is accepted and stored, but the old one stays in effect
-// until the listener is opened again. l.effective has the properties that are in effect, and l.current the Broker built from them.
-
 // tlsStoreProperties are the properties of key stores and trust stores. They can change while a
 // listener is open.
 var tlsStoreProperties = []string{

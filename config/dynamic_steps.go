@@ -57,7 +57,7 @@ var threadCounts = []string{
 const jmxReporter = "org.apache.kafka.common.metrics.JmxReporter"
 
 func checkNewValue(name, value string, before, after *layers) error {
-	base := baseProperty(name) // the name without a prefix listener.name.<listener>.
+	base := baseProperty(name)
 	switch {
 	case slices.Contains(threadCounts, base):
 		return checkThreadStep(base, before.number(name, base), after.number(name, base))
@@ -141,15 +141,14 @@ var listenerSetupProperties = []string{
 	maxConnections, maxConnectionRate, "num.network.threads",
 }
 
-// checkListenerSetup imitates a limit of Kafka. Most properties of an open listener are frozen: a new value is stored, but the old one
-// stays in effect. Kafka refuses to set up the listeners anew while such a value waits. oldDynamic and newDynamic are the properties in
-// ZooKeeper before and after the change.
+// checkListenerSetup imitates a limit of Kafka. Most properties of an open listener are frozen. Kafka refuses to set up the listeners
+// anew while a new value waits. oldDynamic and newDynamic are the properties in ZooKeeper before and after the change.
 func checkListenerSetup(oldDynamic, newDynamic map[string]string, before, after *layers) error {
 	changesListeners := slices.ContainsFunc(listenerSetupProperties, func(name string) bool { return oldDynamic[name] != newDynamic[name] })
 	if !changesListeners {
 		return nil
 	}
-	merged := after.merged() // the properties as they were set
+	merged := after.merged()
 	for _, name := range slices.Sorted(maps.Keys(union(merged, before.effective))) {
 		if listener, isFrozen := before.frozenBy(name); isFrozen && merged[name] != before.effective[name] {
 			return refuse(frozenFormat, listener.Name)

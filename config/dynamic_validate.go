@@ -28,12 +28,11 @@ func (s *Settings) ValidateDynamic(stored, next map[string]string, forOneBroker 
 	if combinationErr != nil {
 		return combinationErr
 	}
-	// Most properties of an open listener, such as its ssl.client.auth, are "frozen": a new value waits until the listener is reopened.
-	// While one waits, Kafka refuses changes that set up the listeners anew, such as a change of advertised.listeners. Do the same.
+	// Kafka refuses changes that set up the listeners anew, such as a change of advertised.listeners, while a frozen value waits. Do
+	// the same.
 	if err := checkListenerSetup(stored, next, before, after); err != nil {
 		return refuse(invalidDynamic, err)
 	}
-	// Some values may change only in small steps. For example, a number of threads may at most double.
 	if err := checkTransition(changed, before, after); err != nil {
 		return refuse(invalidDynamic, err)
 	}

@@ -3,7 +3,7 @@ package config
 import "fmt"
 
 // wrongValue returns the error of a wrong value in the properties file or in an --override. It names the property, the value and
-// what is accepted.
+// what is accepted. The argument accepted completes the sentence "it takes ...".
 func wrongValue(property, value, accepted string) error {
 	return fmt.Errorf("%s: %q is not accepted here; it takes %s", property, value, accepted)
 }

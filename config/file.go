@@ -26,7 +26,6 @@ func readProperties(file string) (map[string]string, error) {
 	return found, nil
 }
 
-// encodingAdvice ends the errors about paths that were read in the wrong encoding.
 const encodingAdvice = `a properties file without a byte order mark is read as ISO 8859-1, as Kafka reads it: ` +
 	`save it as UTF-8 with a byte order mark, or write é as \u00e9`
 

@@ -23,8 +23,8 @@ const (
 	kerberosRules       = "sasl.kerberos.principal.to.local.rules"
 )
 
-// kerberosOf returns the account of a JAAS login module for GSSAPI. own has the parsed properties of the listener or client, and
-// java the options of Kafka's Java process. connects is true if the account logs in to brokers, and false if it only accepts logins.
+// kerberosOf returns the account of a JAAS login module for GSSAPI. own has the parsed properties of the listener or client.
+// connects is true if the account logs in to brokers, and false if it only accepts logins.
 func kerberosOf(logins []jaas.Entry, own values, java JVM, connects bool) (*Kerberos, error) {
 	k, err := kerberosAccount(logins, java)
 	if err != nil {

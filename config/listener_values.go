@@ -6,11 +6,11 @@ import (
 )
 
 // listenerValues returns the values of all properties as one listener sees them. They are the broker's parsed values v,
-// overridden by the entries listener.name.<listener>.<property> of given, which has the properties as the user wrote them.
+// overridden by the entries listener.name.<listener>.<property> of given.
 //
 // It ignores entries that also name a mechanism, such as listener.name.<listener>.<mechanism>.sasl.jaas.config.
 func listenerValues(l Listener, v values, given map[string]string) (values, error) {
-	prefix := l.ownProperty("") // "listener.name.<listener>."
+	prefix := l.ownProperty("")
 	return valuesWithPrefix(prefix, v, given)
 }
 
@@ -19,7 +19,7 @@ func valuesWithPrefix(prefix string, v values, given map[string]string) (values,
 	own := maps.Clone(v)
 	for name, value := range given {
 		base, ok := strings.CutPrefix(name, prefix)
-		p := brokerTable.byName[base] // the property's definition; nil if there is no such property
+		p := brokerTable.byName[base]
 		if !ok || p == nil {
 			continue
 		}

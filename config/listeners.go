@@ -8,9 +8,7 @@ import (
 	"strings"
 )
 
-// This file parses and checks the properties about listeners. v has the values of all properties, with the defaults, and given has
-// only those that the user has set. wrongValue(property, value, what it accepts) makes an error. withKafkasWords adds the text with
-// which Kafka refuses the same value, because Kafka's clients and their users know that text.
+// This file parses and checks the properties about listeners.
 
 // listenerPattern matches name://host:port, and captures these three parts. The host may be empty, or in brackets for IPv6.
 var listenerPattern = regexp.MustCompile(`^(.*)://\[?([0-9a-zA-Z\-%._:]*)\]?:(-?[0-9]+)$`)
@@ -19,8 +17,6 @@ const listenerForm = "name://host:port, comma-separated, such as PLAINTEXT://127
 
 var securityProtocols = []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 
-// buildListeners sets the listeners and the advertised listeners, and checks the rules between
-// their properties.
 func buildListeners(b *Broker, v values, given map[string]string) error {
 	protocols, err := protocolMap(v.string("listener.security.protocol.map"))
 	if err != nil {
@@ -44,7 +40,6 @@ func buildListeners(b *Broker, v values, given map[string]string) error {
 	return setControlPlane(b, v)
 }
 
-// setAdvertised sets and checks the advertised listeners.
 func setAdvertised(b *Broker, v values, protocols map[string]string) (err error) {
 	b.Advertised = b.Listeners    // the default, unless advertised.listeners is set
 	advertisedFrom := "listeners" // the property that b.Advertised comes from, for errors

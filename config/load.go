@@ -92,7 +92,6 @@ func parseForProcess(given map[string]string, brokers int, java func() (JVM, err
 	return s, r, nil
 }
 
-// applyOverrides puts each override ("name=value") into the map given.
 func applyOverrides(given map[string]string, overrides []string) error {
 	for _, o := range overrides {
 		name, value, ok := strings.Cut(o, "=")

@@ -9,9 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
-// This file describes the settings of mirrors. A mirror copies topics from another cluster, the source. A "switch" ends the
-// copying, and lets the topics take writes. A "fenced" topic refuses producers, because another cluster takes it over from this one.
-
 // mirrorProperties describes the settings gracchus.mirror.<mirror>.<key>, by their keys. They are not in the table of broker
 // properties, because each mirror has names of its own.
 var mirrorProperties = []property{
@@ -60,7 +57,7 @@ func mirrorProperty(name string) *property {
 	for _, p := range mirrorProperties {
 		// ConfigPrefix stands for many keys: it is followed by the name of a topic setting.
 		if key == p.name || (p.name == mirrorconfig.ConfigPrefix && strings.HasPrefix(key, p.name)) {
-			p.own = true // Kafka does not have it
+			p.own = true
 			return &p
 		}
 	}
@@ -83,7 +80,7 @@ func describeMirror(overrides map[string]string, names []string) (entries []Entr
 		if value, set := overrides[name]; set && (len(names) == 0 || slices.Contains(names, name)) {
 			synonym := Synonym{Name: name, Value: value, Source: kmsg.ConfigSourceDynamicTopicConfig}
 			e := Entry{Name: name, Value: value, ReadOnly: true, Type: kmsg.ConfigTypeString, Doc: doc, Synonyms: []Synonym{synonym}}
-			entries = append(entries, e.finish()) // finish derives the entry's source from its synonyms
+			entries = append(entries, e.finish())
 		}
 	}
 	return entries

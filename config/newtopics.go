@@ -24,7 +24,6 @@ func (newTopics) check(_, list string) (shown, message string) {
 	return "", ""
 }
 
-// accepts describes the valid values, for error messages.
 func (newTopics) accepts(_ kind) string {
 	return "a comma-separated list of topics, each once, such as orders:3 with 3 partitions, orders:3:2 with 2 replicas, " +
 		"or orders:3:2:compact:segment.ms=60000 with a cleanup policy and more configurations of topics"
@@ -89,8 +88,8 @@ func parseTopicConfigs(items []string) (map[string]string, error) {
 	return configs, nil
 }
 
-// rejoinRoutes repairs the routes that were split at a colon. A route tells a relay topic which records to pass on to another topic.
-// For example, gracchus.relay.route.out=region:eu arrives as two items. Each item without "=" that follows a route is a part of it.
+// rejoinRoutes repairs the routes that were split at a colon. For example, gracchus.relay.route.out=region:eu arrives as two items.
+// Each item without "=" that follows a route is a part of it.
 func rejoinRoutes(items []string) (joined []string) {
 	isRoute := func(item string) bool {
 		return strings.HasPrefix(item, relayconfig.RoutePrefix) && strings.Contains(item, "=")
@@ -116,7 +115,7 @@ func parseTopicConfigItem(item string) (name, value string, err error) {
 	}
 	asList := strings.ReplaceAll(value, "+", ",") // commas separate the topics, so a list is written as compact+delete
 	switch {
-	case name == relayconfig.CheckBackoffMS: // a relay configuration whose value is a list
+	case name == relayconfig.CheckBackoffMS:
 		return name, asList, nil
 	case isRelayConfig(name): // the caller checks these
 		return name, value, nil

@@ -54,9 +54,8 @@ var (
 	}
 )
 
-// oauthOf builds the settings of OAUTHBEARER. logins are the JAAS login modules, v has the parsed properties with their defaults,
-// and given has the properties as they were written. java has the options of Kafka's Java process, such as those in KAFKA_OPTS.
-// prefix is "listener.name.<listener>.<mechanism>.", or "" for a client. The callback handlers are read only under that prefix.
+// oauthOf builds the settings of OAUTHBEARER. logins are the JAAS login modules. prefix is
+// "listener.name.<listener>.<mechanism>.", or "" for a client. The callback handlers are read only under that prefix.
 func oauthOf(logins []jaas.Entry, v values, prefix string, given map[string]string, java JVM) (*OAuth, error) {
 	i := slices.IndexFunc(logins, func(e jaas.Entry) bool { return e.Class == jaas.OAuthBearer })
 	if i < 0 {

@@ -16,7 +16,7 @@ func Parse(given map[string]string) (*Settings, Report, error) {
 // parse adds defaults to the properties, checks each property by itself, builds the broker's settings, and then checks those as
 // a whole. The function java returns the options that were meant for Kafka's JVM. For brokers, see assumeSmallCluster.
 func parse(given map[string]string, brokers int, java func() (JVM, error)) (*Settings, Report, error) {
-	resolved, warnings, err := resolve(given) // replaces references to config providers, such as ${file:PATH:KEY}
+	resolved, warnings, err := resolve(given)
 	if err != nil {
 		return nil, Report{}, err
 	}
@@ -88,7 +88,7 @@ func checkEach(static map[string]string) error {
 
 // checkOne returns an error if a property has an invalid value, or asks for something that the broker does not support.
 func checkOne(name, value string) error {
-	base := baseProperty(name) // removes a prefix "listener.name.<listener>.", and a SASL mechanism that follows it
+	base := baseProperty(name)
 	if p := definitionOf(base); p != nil {
 		if _, invalid := p.parse(value); invalid != nil {
 			if p.kind == kindPassword {
@@ -127,11 +127,11 @@ func newSettings(static map[string]string, lowered []string, java func() (JVM, e
 		return nil, err
 	}
 	s := &Settings{checks: new([]func(current, next *Broker) error)} // AddCheck fills this list
-	if err := s.setEncoders(l.values); err != nil {                  // the encoders of stored passwords
+	if err := s.setEncoders(l.values); err != nil {
 		return nil, err
 	}
 	if err := l.checkRemoteFolder(); err != nil {
-		return nil, remoteError{err} // marks an error in the settings of tiered storage
+		return nil, remoteError{err}
 	}
 	s.layers.Store(l)
 	return s, nil

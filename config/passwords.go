@@ -7,9 +7,6 @@ import (
 )
 
 // Passwords in the dynamic configuration of a broker are encrypted in ZooKeeper. Settings keeps them decrypted.
-//
-// An encoder encrypts and decrypts with one secret. s.encoder has the present secret. While the operator changes the secret,
-// s.oldEncoder has the previous one, so that the stored passwords stay readable. Each is nil if its secret is not set.
 
 // setEncoders sets the encoders of passwords from the properties in the broker's configuration file.
 func (s *Settings) setEncoders(v values) (err error) {
@@ -38,7 +35,7 @@ func encoderWith(v values, secretProperty string) (*passwords.Encoder, error) {
 
 // isPassword reports whether the value of a dynamic property is encrypted in ZooKeeper.
 func isPassword(name string) bool {
-	p := brokerTable.byName[baseProperty(name)]                     // baseProperty removes a prefix such as listener.name.internal.
+	p := brokerTable.byName[baseProperty(name)]
 	return p != nil && p.kind == kindPassword && p.mode != readOnly // a read-only property cannot be set in ZooKeeper
 }
 

@@ -13,7 +13,6 @@ import (
 // null marks a property that has no default value. The empty string cannot serve as that mark, because it is a valid default.
 const null = "\x00"
 
-// kind is the type of a property's value.
 type kind int8
 
 const (
@@ -51,8 +50,11 @@ const (
 	refused
 )
 
-// property is one row of a table. A broker property has its default in the row. Most topic
-// properties take their default from a broker property.
+// property is one row of a table. A broker property has its default in the row. Most topic properties take their default from a
+// broker property.
+//
+// A row without a mode is read-only, and one without a status is effective. The field valid restricts the values. The doc of a
+// property that is not effective says what it does in Kafka.
 type property struct {
 	name     string
 	kind     kind

@@ -13,8 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
 )
 
-// The value of a property can be a reference to a value that is kept elsewhere: ${provider:key} or ${provider:path:key}. This file
-// has the providers that look such values up, like Kafka's ConfigProviders. The parameter given has the properties as they were written.
+// The value of a property can be a reference to a value that is kept elsewhere: ${provider:key} or ${provider:path:key}. This file has
+// the providers that look such values up, like Kafka's ConfigProviders.
 
 // provider finds the values of references.
 type provider interface {
@@ -124,7 +124,6 @@ func (d directories) get(path, key string) (value, missing string, err error) {
 		return "", "allowed.paths does not have that directory", nil
 	}
 	if info, err := os.Stat(path); err != nil || !info.IsDir() {
-		// misreadHint names the path that is probably meant, if this one was read in the wrong encoding. Otherwise it is "".
 		return "", "there is no such directory" + misreadHint(path), nil
 	}
 	file := filepath.Join(path, key)

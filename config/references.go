@@ -9,8 +9,7 @@ import (
 	"strings"
 )
 
-// A value can refer to a value that is kept elsewhere: ${provider:key} or ${provider:path:key}.
-// config.providers lists the names of the providers, and config.providers.<name>.class has the
+// config.providers lists the names of the providers of references (providers.go), and config.providers.<name>.class has the
 // class of each. Without config.providers such a text has no special meaning.
 
 const providersProperty = "config.providers"
@@ -38,7 +37,7 @@ func resolve(given map[string]string) (resolved map[string]string, warnings []st
 		}
 		warning := name + ": " + strings.Join(missing, "; ")
 		// In log.dirs a warning is not enough: the broker would start with a new, empty directory in place of its data.
-		meantAsReference := len(providers) > 0 // without providers, ${...} is ordinary text
+		meantAsReference := len(providers) > 0
 		if meantAsReference && isDirectories(name) && slices.ContainsFunc(splitNonEmpty(value), isNewDirectory) {
 			return nil, nil, errors.New(warning + ". The broker would create an empty directory with this name")
 		}

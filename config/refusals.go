@@ -14,8 +14,7 @@ import (
 // uses a certain security feature: zookeeper.ssl.crl.enable matters only with TLS to ZooKeeper. Without that feature, the broker
 // starts, and logs once that the property has no effect.
 
-// checkAllSupported returns an error if this broker uses properties that are not supported yet. given has the properties as the
-// operator wrote them. v has the parsed values of all broker properties, with their defaults.
+// checkAllSupported returns an error if this broker uses properties that are not supported yet.
 func (b *Broker) checkAllSupported(given map[string]string, v values) error {
 	var wrong []string
 	for _, name := range slices.Sorted(maps.Keys(given)) {
@@ -43,7 +42,7 @@ func (b *Broker) checkOneSupported(name, value string, v values) error {
 // checkSupportedWithFeatures returns an error if a given property is not supported and the broker must not ignore it.
 // inUse has the features in use that the property could affect.
 func checkSupportedWithFeatures(name, value string, inUse features) error {
-	base := baseProperty(name) // without the prefix listener.name.<listener>.
+	base := baseProperty(name)
 	p := definitionOf(base)
 	if p == nil || p.status != refused {
 		return nil

@@ -12,10 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 )
 
-// A relay topic is a topic whose records the broker copies to other topics. A "route" is a target topic with a condition. A "half
-// message" is a record that is passed on only after its producer has decided to commit it, and a "check" asks for that decision.
-// A topic's "overrides" are the settings that it has of its own.
-
 // relayDocs describes the settings of relay topics. They are not in the table of topic properties,
 // because DescribeConfigs lists them only for relay topics, and because each route is a setting with a name of its own.
 var relayDocs = map[string]string{
@@ -47,7 +43,7 @@ var relayTypes = map[string]kmsg.ConfigType{
 func isRelayConfig(name string) bool { return strings.HasPrefix(name, relayconfig.Prefix) }
 
 // withStoredRelayValues adds relayconfig.Required to the overrides of a relay topic. These are values that every relay topic must
-// have, such as retention.ms=-1, so that no record is deleted before it was passed on. They replace any other value that somebody
+// have, such as retention.ms=-1, so that no record is deleted before it was forwarded. They replace any other value that somebody
 // has written to ZooKeeper. The overrides of other topics are returned as they are.
 func withStoredRelayValues(overrides map[string]string) map[string]string {
 	if !relayconfig.Enabled(overrides) {
@@ -64,7 +60,7 @@ func checkRelay(own map[string]string, v values) error {
 	if err != nil {
 		return &InvalidTopicConfig{Message: "Invalid relay settings: " + err.Error()}
 	}
-	if settings == nil { // not a relay topic
+	if settings == nil {
 		return nil
 	}
 	if v.bool(groupconfig.TopicEnable) { // this setting makes a topic a dead letter topic of share groups
@@ -91,7 +87,7 @@ func describeRelay(overrides map[string]string, names []string) (entries []Entry
 	if !relayconfig.Enabled(overrides) {
 		return nil
 	}
-	own := relayconfig.RelaySettings(overrides) // only the relay settings among the overrides
+	own := relayconfig.RelaySettings(overrides)
 	all := relayconfig.Defaults()
 	maps.Copy(all, own)
 	for name, value := range all {
@@ -108,7 +104,7 @@ func describeRelay(overrides map[string]string, names []string) (entries []Entry
 		if _, given := own[name]; given {
 			e.Synonyms = []Synonym{{Name: name, Value: value, Source: kmsg.ConfigSourceDynamicTopicConfig}}
 		}
-		entries = append(entries, e.finish()) // finish takes the source from the synonym, if there is one
+		entries = append(entries, e.finish())
 	}
 	return entries
 }

@@ -12,15 +12,13 @@ import (
 // plugin ("rlmm", remote log metadata manager) lists the segments. gracchus.remote.url is a short form of these settings.
 //
 // The constants that end in Property are names of broker properties. Those that begin with rsm or rlmm are the plugins' keys:
-// names without the plugin's prefix. v has the values of all broker properties, with their defaults, as canonical text. given has
-// only the properties that the operator has set.
+// names without the plugin's prefix.
 
 // withRemoteURL has defaults that apply if gracchus.remote.url is set.
 var withRemoteURL = map[string]string{remoteEnableProperty: "true", taskIntervalProperty: "5000"}
 
-// remoteError marks an error in the settings of tiered storage. The function build wraps the errors of remoteOf in it. The function
-// Check normally removes one wrong property and tries again. After a remoteError it switches tiered storage off instead, because
-// these settings work only as a whole.
+// remoteError marks an error in the settings of tiered storage. The function Check normally removes one wrong property and tries
+// again. After a remoteError it switches tiered storage off instead, because these settings work only as a whole.
 type remoteError struct{ error }
 
 // remoteOf returns the settings of tiered storage, or nil if it is off.
@@ -61,7 +59,8 @@ func remoteOf(v values, given map[string]string) (*remoteconfig.Config, error) {
 		MemoryBytes:  v.int64(remoteMemoryProperty),
 		UploadAfter:  v.millis(uploadAfterProperty),
 	}
-	// The default number of copiers can be raised for a large host, so record whether the operator has chosen the number.
+	// The default number of parallel uploads can be raised for a large host, so record whether the operator has chosen the
+	// number.
 	_, generalPoolGiven := given[generalPoolProperty]
 	c.CopiersGiven = generalPoolGiven || v.int32(copiersProperty) != sameAsGeneralPool
 	if c.Store, err = remoteStoreOf(rsm); err != nil {

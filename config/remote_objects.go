@@ -12,7 +12,6 @@ import (
 // and encryption. They are properties of Kafka's remote storage manager ("rsm") plugin. The constants rsm... are their keys
 // without the configurable prefix rsm.prefix, which is usually "rsm.config.".
 
-// remoteObjectsOf parses and checks these settings.
 func remoteObjectsOf(rsm pluginValues) (o remoteconfig.Objects, err error) {
 	o = remoteconfig.Objects{
 		KeyPrefix:            rsm.string(rsmKeyPrefix),

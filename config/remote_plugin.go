@@ -7,12 +7,8 @@ import (
 	"strings"
 )
 
-// Kafka's tiered storage has two plugins: the remote storage manager ("rsm") and the remote log metadata manager ("rlmm").
-// This broker has both built in, and reads their properties. The name of such a property is a configurable prefix and a key,
-// such as "rsm.config." and "chunk.size". This file parses these properties.
-//
-// In this file, the map named "given" holds the properties as the operator wrote them. The parameter v has the broker's
-// parsed properties, which include the two prefixes.
+// This file parses the properties of the two plugins of tiered storage, rsm and rlmm (remote.go). The name of such a property
+// is a configurable prefix and a key, such as "rsm.config." and "chunk.size".
 
 // plugin describes the properties of one of the two plugins.
 type plugin struct {
@@ -45,7 +41,7 @@ func (p plugin) parse(given map[string]string) (pluginValues, error) {
 			byKey[key] = trim(value)
 		}
 	}
-	normalized, invalid := p.table.parseAll(byKey) // checks the texts, and adds the defaults
+	normalized, invalid := p.table.parseAll(byKey)
 	if invalid != nil {
 		// The error shows the value. It is no secret: a secret property accepts any value, and so never gets here.
 		return pluginValues{}, wrongValue(p.prefix+invalid.name, byKey[invalid.name], p.table.byName[invalid.name].accepts())

@@ -9,8 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
 )
 
-// This file finds mistakes in the properties of the two plugins for tiered storage. The name of such a property is a configurable
-// prefix and a key, such as "rsm.config." and "chunk.size". v has the broker's parsed properties, which include the prefixes.
+// This file finds mistakes in the properties of the two plugins for tiered storage.
 
 // reportPlugin adds a plugin's property to r, the report for the log, if it is ignored or unknown.
 func (b *Broker) reportPlugin(r *Report, name string, v values) (isForPlugin bool) {
@@ -85,7 +84,6 @@ func isCritical(name string) bool {
 	return slices.ContainsFunc(criticalWords, func(word string) bool { return strings.Contains(strings.ToLower(name), word) })
 }
 
-// checkCriticalProperties calls checkCriticalProperty for each property.
 func checkCriticalProperties(v values, given map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		if err := checkCriticalProperty(name, given[name], v); err != nil {

@@ -15,8 +15,7 @@ import (
 // remote storage manager ("rsm"), a plugin for Kafka. The constants rsm… are its keys. The parameter rsm has its values, and the
 // name of a property is rsm.prefix followed by a key.
 
-// checkBackend refuses the plugin's backends other than S3 and a folder. v has the parsed values of the broker's properties,
-// and given has them as the user wrote them.
+// checkBackend refuses the plugin's backends other than S3 and a folder.
 func checkBackend(v values, given map[string]string) error {
 	name := v.string(storagePrefixProperty) + rsmBackend
 	class := trim(given[name])
@@ -75,7 +74,6 @@ const (
 	endpoints   = "http://host:port or https://host:port, without credentials, path or parameters"
 )
 
-// checkS3 returns the first error in the settings of an S3 store.
 func checkS3(rsm pluginValues) error {
 	if err := checkS3Address(rsm); err != nil {
 		return err

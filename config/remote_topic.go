@@ -21,8 +21,7 @@ func localLimit(v values, totalName string) int64 {
 	return max(v.int64(totalName), -1) // any negative total means no limit
 }
 
-// checkTiered checks a topic's settings of tiered storage. own has the properties that are set for the topic, and v has the
-// values of all its properties, including defaults.
+// checkTiered checks a topic's settings of tiered storage.
 //
 // The texts are Kafka's, except for that about relay topics. As in Kafka, AlterConfigs puts the topic's name before the text
 // of an error with isAboutOneValue.

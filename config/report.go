@@ -21,7 +21,7 @@ type Report struct {
 	Container bool // the settings are for a container, see LoadEnvironment
 }
 
-// report returns what to log about the properties that the user has given. v has the parsed values of all properties, with defaults.
+// report returns what to log about the properties that the user has given.
 func report(given map[string]string, b *Broker, v values) Report {
 	r := Report{Warnings: b.saslWarnings(given)}
 	for _, name := range slices.Sorted(maps.Keys(given)) {

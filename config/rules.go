@@ -4,8 +4,7 @@ import (
 	"fmt"
 )
 
-// checkRules checks Kafka's rules between properties. withKafkasWords attaches Kafka's text for the same mistake, for clients.
-// The last argument of wrongValue completes the sentence "it takes ...".
+// checkRules checks Kafka's rules between properties.
 func checkRules(b *Broker, v values) error {
 	if v.int32("node.id") != b.ID {
 		return wrongValue("node.id", v.string("node.id"), "the same number as broker.id, which is "+v.string("broker.id"))

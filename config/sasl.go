@@ -11,8 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
-// This file builds the SASL settings of each listener. The map named given has the properties as the user wrote them. Properties
-// have up to three levels, and the most specific one wins. These variables have the parsed values of each level, with defaults:
+// This file builds the SASL settings of each listener. Properties have up to three levels, and the most specific one wins. These
+// variables have the parsed values of each level, with defaults:
 //
 //	ofBroker     <property>
 //	ofListener   listener.name.<listener>.<property>
@@ -65,7 +65,6 @@ const (
 	clientCallbackHandler = "sasl.client.callback.handler.class"
 )
 
-// buildSASL sets the settings of all listeners with SASL.
 func buildSASL(b *Broker, ofBroker values, given map[string]string) error {
 	b.Network.FailedLoginDelay = ofBroker.millis(failedAuthDelay)
 	b.SASL = map[string]SASL{}

@@ -9,7 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
-// This file finds the JAAS login modules of a listener: in the properties as the user wrote them (given), or in Java's login file.
+// This file finds the JAAS login modules of a listener: in the properties, or in Java's login file.
 
 // loginModules are the Java classes that sasl.jaas.config can name. This broker runs no Java. It only reads the options
 // that are given to such a class.

@@ -28,8 +28,7 @@ const (
 	registryTimeout = registryPrefix + "timeout.ms"
 )
 
-// registryProperties are rows for brokerTable, the table of all broker properties. value is the default, null means that there is
-// none, and own marks a property that Kafka does not have.
+// registryProperties are rows for brokerTable, the table of all broker properties.
 var registryProperties = []property{
 	{name: registryURL, kind: kindList, value: "", own: true,
 		doc: "The console decodes Avro, Protobuf and JSON Schema records with the schemas of the registry at these http " +

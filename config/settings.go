@@ -86,7 +86,6 @@ func (l *layers) throttles() Throttles {
 	}
 }
 
-// merged returns the properties of all layers.
 func (l *layers) merged() map[string]string {
 	merged := maps.Clone(l.static)
 	override(merged, l.cluster)

@@ -6,10 +6,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
-// A broker's properties come from three layers: server.properties, the dynamic defaults of the cluster, and the dynamic configuration
-// of this broker. This file replaces one of the dynamic layers. A stored layers value never changes, so it works on a copy.
-//
-// Most properties of an open listener are "frozen": a new value is stored, but takes effect only when the listener is opened again.
+// This file replaces one of the dynamic layers. A stored layers value never changes, so it works on a copy.
 
 // SetClusterDefaults replaces the cluster-wide dynamic layer (/config/brokers/<default>).
 //

@@ -9,9 +9,6 @@ import (
 
 // brokerTable and topicTable have one row for each property of brokers and of topics. They do not change after the
 // package is loaded.
-//
-// In a row, value is the default, or null if there is none. own marks a property that Kafka does not have. The mode
-// clusterWide means that the property can be changed while the brokers run, for one broker or for all.
 var (
 	brokerTable = index(slices.Concat(
 		listenerProperties, identityProperties, zooKeeperProperties, topicDefaultProperties, logProperties,

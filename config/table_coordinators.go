@@ -1,13 +1,6 @@
 package config
 
-// This file has the rows of the table of broker properties that concern groups, offsets and transactions. In a row:
-//
-//   - value is the default, and valid checks a given value.
-//   - status is effective if the broker obeys the property, and noEffect if it is accepted and ignored. The doc of an ignored
-//     property says what it does in Kafka.
-//   - mode: clusterWide means that it can be changed while brokers run, for one broker or for all.
-//   - internal means that DescribeConfigs shows it only when it is set.
-//   - own means that Gracchus has it, and Kafka does not.
+// This file has the rows of the table of broker properties that concern groups, offsets and transactions.
 
 var coordinatorProperties = []property{
 	{name: "offsets.topic.num.partitions", kind: kindInt, value: "50", valid: atLeast(1), status: effective,

@@ -1,13 +1,6 @@
 package config
 
-// This file has the broker properties for topics and logs. In each row:
-//
-//   - value is the default, or null if there is none.
-//   - valid restricts the values. The odd minimum of 14 bytes for a segment is Kafka's.
-//   - status says what this broker does with the property. An effective one is obeyed, one with noEffect is accepted and
-//     ignored, and a refused one must keep its default. A row without a status is effective.
-//   - mode is clusterWide if the property can be changed while brokers run, for one broker or for all.
-//   - internal means that DescribeConfigs shows the property only if it is set.
+// This file has the broker properties for topics and logs. The odd minimum of 14 bytes for a segment is Kafka's.
 
 var topicDefaultProperties = []property{
 	{name: "auto.create.topics.enable", kind: kindBool, value: "true", status: effective,

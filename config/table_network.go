@@ -1,14 +1,6 @@
 package config
 
-// This file lists the broker properties about listeners, connections, identity and ZooKeeper. The fields of a row mean:
-//
-//   - value is the default. The constant null means that there is none. valid restricts the values.
-//   - mode says whether the property can change while the broker runs. perBroker allows that for one broker at a time, and
-//     clusterWide also for all brokers at once. Without a mode, the property is read-only.
-//   - status is effective if Gracchus obeys the property, noEffect if Gracchus accepts and ignores it, and refused if any
-//     value but the default is an error.
-//   - internal marks a property that DescribeConfigs shows only if it is set.
-//   - doc is the text for users. For a property that is not effective, it says what Kafka would do.
+// This file lists the broker properties about listeners, connections, identity and ZooKeeper.
 
 var listenerProperties = []property{
 	{name: "listeners", kind: kindString, value: "PLAINTEXT://:9092", mode: perBroker, status: effective,

@@ -3,9 +3,7 @@ package config
 // This file lists Kafka's broker properties for features that Gracchus lacks: KRaft, and Java's metrics. They are in the table
 // so that existing files are accepted, and DescribeConfigs responds as in Kafka.
 //
-// In a row, value is the default, and null means that there is none. A property with the status noEffect is accepted and ignored.
-// A property with the status refused is accepted only with its default value. internal hides a property from DescribeConfigs
-// unless it is set. Of all these properties, only metric.reporters has an effect.
+// Of all these properties, only metric.reporters has an effect.
 
 // These descriptions are shared by several properties.
 const (

@@ -32,8 +32,7 @@ const (
 	defaultMetadataClass = "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager"
 )
 
-// remoteProperties has a row for each property. value is the default, own marks a property that Kafka lacks, and internal
-// marks one that DescribeConfigs shows only when it is set.
+// remoteProperties has a row for each property.
 var remoteProperties = []property{
 	{name: remoteURLProperty, kind: kindString, value: "", own: true,
 		doc: "This switches on tiered storage, and says where the segments go: s3://bucket/prefix, " +

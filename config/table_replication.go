@@ -1,12 +1,6 @@
 package config
 
-// This file has the rows of the table of broker properties that concern replication and requests. In a row:
-//
-//   - value is the default; null means that there is none.
-//   - status says what Gracchus does with a property of Kafka. An effective one is obeyed. One with noEffect is accepted and
-//     ignored, and its doc describes what it does in Kafka. For a refused one, any value but the default is an error.
-//   - own marks a property that only Gracchus has.
-//   - mode: clusterWide means that the property can change while brokers run, for one broker or for all.
+// This file has the rows of the table of broker properties that concern replication and requests.
 
 var replicationProperties = []property{
 	{name: "replica.high.watermark.checkpoint.interval.ms", kind: kindLong, value: "5000", status: effective,

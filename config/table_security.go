@@ -1,13 +1,7 @@
 package config
 
-// securityProperties are the broker properties about security. The fields of a row (see property.go) mean:
-//
-//   - value is the default. The constant null means that there is none. valid restricts the values.
-//   - mode: perBroker lets the property change while the broker runs, for one broker at a time. Otherwise it is read-only.
-//   - status is effective (the default) if Gracchus obeys the property, noEffect if Gracchus accepts and ignores it, and
-//     refused if any value but the default is an error. A row without a status is effective, like one that says so. The code that
-//     reads an effective property may still refuse values, as it does for sasl.login.class.
-//   - own marks a property that only Gracchus has. internal marks one that DescribeConfigs shows only if it is set.
+// securityProperties are the broker properties about security. The code that reads an effective property may still refuse values,
+// as it does for sasl.login.class.
 
 var securityProperties = []property{
 	{name: "authorizer.class.name", kind: kindString, value: "",

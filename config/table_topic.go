@@ -8,13 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 )
 
-// topicProperties are the properties that can be set for a topic, in the order in which Kafka checks them. In a row:
-//
-//   - broker names the broker property that gives the default. If the row has no doc, that property also gives the description.
-//   - derive computes the default, if it is not simply the value of the broker property.
-//   - value is the default if the row names no broker property.
-//   - status marks a property that is not supported: the broker refuses it, or it has no effect.
-//   - internal means that DescribeConfigs shows the property only if it is set, or if the request names it.
+// topicProperties are the properties that can be set for a topic, in the order in which Kafka checks them.
 var topicProperties = []property{
 	{name: "segment.bytes", kind: kindInt, valid: atLeast(14), broker: "log.segment.bytes"},
 	{name: "segment.ms", kind: kindLong, valid: atLeast(1), broker: "log.roll.ms", derive: rollMS,

@@ -7,7 +7,6 @@ import (
 )
 
 // This file turns Kafka's ssl.* properties into TLS settings.
-// The last argument of wrongValue completes the sentence "it takes ...".
 
 // TLS has the TLS settings of one listener. Connections to other brokers use those of the listener
 // that they connect to. Connections to ZooKeeper have a TLS value of their own.
@@ -29,8 +28,7 @@ type TLS struct {
 	warnings []string // are logged at the start; see tlsWarnings
 }
 
-// buildTLS sets the TLS settings of each listener that uses TLS, and those of the HTTP port. v has the values of the general
-// properties, with defaults. The map given has only the properties that the operator has set.
+// buildTLS sets the TLS settings of each listener that uses TLS, and those of the HTTP port.
 func buildTLS(b *Broker, v values, given map[string]string) error {
 	b.TLS = map[string]TLS{}
 	for _, l := range b.Listeners {

@@ -5,7 +5,6 @@ import (
 )
 
 // This file reads the properties of key stores and trust stores. nameInErrors adds a listener's prefix to a property, if it was set so.
-// The last argument of wrongValue completes the sentence "it takes ...". The constant hidden stands for a secret value.
 
 // Store names a key store or a trust store. It is a file, or PEM text in the settings. The zero
 // value means that there is none.

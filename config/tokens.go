@@ -10,7 +10,6 @@ type DelegationTokens struct {
 	ExpiryCheck time.Duration // delegation.token.expiry.check.interval.ms
 }
 
-// delegationTokensOf takes the settings from the broker's parsed properties.
 func delegationTokensOf(v values) DelegationTokens {
 	secret, given := v.lookup("delegation.token.secret.key")
 	if !given {

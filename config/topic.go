@@ -42,7 +42,7 @@ type Topic struct {
 	LocalRetentionMS    int64
 	LocalRetentionBytes int64
 
-	// DeadLetters is errors.deadletterqueue.group.enable: share groups may copy the records that have failed to this topic.
+	// DeadLetters is errors.deadletterqueue.group.enable: share groups may write their dead letters to this topic.
 	DeadLetters bool
 
 	FlushMessages int64 // fsync after this number of records; 1 means before each acknowledgement
@@ -71,12 +71,11 @@ type Topic struct {
 	LeaderThrottledReplicas   []string // "*" or "partition:broker", as set
 	FollowerThrottledReplicas []string
 
-	// Relay has the settings gracchus.relay.* of a relay topic, whose records the brokers pass on to other topics. It is nil for
-	// other topics.
+	// Relay has the settings gracchus.relay.* of a relay topic. It is nil for other topics.
 	Relay map[string]string
 
-	// A mirror copies topics from another cluster, the source. Mirror is gracchus.mirror.name, and MirrorState is
-	// gracchus.mirror.state. A topic without a mirror can have a state too, such as "fenced".
+	// Mirror is gracchus.mirror.name, and MirrorState is gracchus.mirror.state. A topic without a mirror can have a state too,
+	// such as "fenced".
 	//
 	// A mirrored topic normally deletes only the records that the source deletes, so its RetentionMS and RetentionBytes are −1.
 	// Retention does apply if the mirror sets its own limits, or after the topic is promoted to an ordinary topic.

@@ -12,14 +12,14 @@ import (
 // DefaultTopic returns the configuration of a topic if neither the broker nor the topic has any
 // settings.
 func DefaultTopic() *Topic {
-	v, _ := brokerTable.parseAll(nil) // the defaults of all broker properties
+	v, _ := brokerTable.parseAll(nil)
 	return topicFrom(v, nil, nil)
 }
 
 // Topic returns the configuration of a topic with these overrides, from /config/topics/<name>. The values were checked when they
 // were set. If one does not parse nevertheless, it is ignored, because the broker must still serve the topic.
 func (s *Settings) Topic(overrides map[string]string) *Topic {
-	l := s.layers.Load() // the broker's present settings, static and dynamic
+	l := s.layers.Load()
 	return topicFrom(l.values, l.current.Mirrors, overrides)
 }
 
@@ -43,19 +43,18 @@ func topicValues(broker values, overrides map[string]string) values {
 // defaultFrom returns the value of the property for a topic that does not override it.
 func (p *property) defaultFrom(broker values) string {
 	switch {
-	case p.derive != nil: // the default is computed from the broker's properties
+	case p.derive != nil:
 		return p.derive(broker)
-	case p.broker != "": // the name of the broker property that has the default
+	case p.broker != "":
 		return broker[p.broker]
 	}
 	return p.value
 }
 
-// topicFrom builds the configuration of a topic. mirrors has the settings of the cluster's mirrors, which copy topics from other
-// clusters.
+// topicFrom builds the configuration of a topic. mirrors has the settings of the cluster's mirrors.
 func topicFrom(broker values, mirrors, overrides map[string]string) *Topic {
-	// A relay topic passes its records on to other topics. withStoredRelayValues fixes some of its settings, so that no record is
-	// deleted before it is passed on. A relay topic is never tiered.
+	// withStoredRelayValues fixes some settings of a relay topic, so that no record is deleted before it is forwarded. A relay
+	// topic is never tiered.
 	v := topicValues(broker, withStoredRelayValues(overrides))
 	t := &Topic{
 		SegmentBytes:              v.int32("segment.bytes"),
@@ -111,7 +110,7 @@ func topicFrom(broker values, mirrors, overrides map[string]string) *Topic {
 		t.TimestampAfterMaxMS = both
 	}
 	if relayconfig.Enabled(overrides) {
-		t.Relay = relayconfig.RelaySettings(overrides) // only the settings that belong to the relay
+		t.Relay = relayconfig.RelaySettings(overrides)
 	}
 	t.Mirror = overrides[mirrorconfig.TopicMirror]
 	t.MirrorState = overrides[mirrorconfig.TopicState]

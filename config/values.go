@@ -20,7 +20,7 @@ func (t table) parseAll(raw map[string]string) (values, *invalidValue) {
 		p := &t.rows[i]
 		given, ok := raw[p.name]
 		if !ok {
-			if p.value == null { // p.value is the default, and null means that there is none
+			if p.value == null {
 				continue
 			}
 			given = p.value

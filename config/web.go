@@ -73,7 +73,7 @@ func webOf(v values) (Web, error) {
 }
 
 // allowLocalActions is called for a broker that runs without a properties file. It turns the console's actions on, if the listeners
-// and the HTTP port can be reached only from the broker's own host. given has the properties that the user has set.
+// and the HTTP port can be reached only from the broker's own host.
 func allowLocalActions(given map[string]string) {
 	if _, set := given[consoleActions]; set {
 		return // the user has decided

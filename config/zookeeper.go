@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// zooKeeperOf reads how the broker reaches ZooKeeper. v has all properties with their defaults, and given only those that were set.
+// zooKeeperOf reads how the broker reaches ZooKeeper.
 func zooKeeperOf(v values, given map[string]string, java JVM) (ZooKeeper, error) {
 	z := ZooKeeper{
 		EmbeddedListen: v.string("gracchus.zookeeper.listen"),

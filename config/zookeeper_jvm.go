@@ -24,9 +24,8 @@ var zooKeeperJavaProperties = map[string]string{
 	"zookeeper.ssl.ocsp.enable":         "zookeeper.ssl.ocsp",
 }
 
-// withJavaProperties returns a copy of the broker's values v, with the TLS settings for ZooKeeper that are
-// system properties of the JVM. given has the properties of server.properties, which take precedence.
-// It also refuses the checks for revoked certificates (CRL and OCSP), because Go's TLS has neither.
+// withJavaProperties returns a copy of the broker's values v, with the TLS settings for ZooKeeper that are system properties of
+// the JVM. It also refuses the checks for revoked certificates (CRL and OCSP), because Go's TLS has neither.
 func withJavaProperties(v values, given map[string]string, java JVM) (values, error) {
 	all := maps.Clone(v)
 	for property, name := range zooKeeperJavaProperties {

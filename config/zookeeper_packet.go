@@ -9,8 +9,8 @@ import (
 // juteMaxBuffer is the system property with which Java sets the size of ZooKeeper's packets.
 const juteMaxBuffer = "jute.maxbuffer"
 
-// maxPacketBytesOf returns the value of -Djute.maxbuffer, or 0 if it is not set. java has the options that Kafka's Java process
-// would get from environment variables such as KAFKA_OPTS. As in Java, the number may be hexadecimal or octal.
+// maxPacketBytesOf returns the value of -Djute.maxbuffer, or 0 if it is not set. As in Java, the number may be hexadecimal or
+// octal.
 func maxPacketBytesOf(java JVM) (int, error) {
 	text, set := java.Properties[juteMaxBuffer]
 	if !set {

@@ -11,7 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
-// This file decides who may log in to the embedded ZooKeeper. The type JVM has Java's system properties (-D), and the JAAS login file.
+// This file decides who may log in to the embedded ZooKeeper.
 
 // setEmbeddedUsers sets the users who can authenticate to the embedded ZooKeeper. Like Apache ZooKeeper, it reads them from the
 // section Server.

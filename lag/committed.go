@@ -76,7 +76,6 @@ func (c *committed) add(tp protocol.TopicPartition, offset int64) {
 	c.offsets = append(c.offsets, committedOffset{i, offset})
 }
 
-// topicPartitions returns the names of c.partitions, in the same order.
 func (c *committed) topicPartitions() []protocol.TopicPartition {
 	all := make([]protocol.TopicPartition, len(c.partitions))
 	for i := range c.partitions {

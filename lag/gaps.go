@@ -155,7 +155,6 @@ func askLeaders[T any](
 	return configreport.AskBrokers[map[int32]T](ctx, r.senderTo, kmsg.ConfigResourceTypeTopic, name, topics)
 }
 
-// senderTo returns the function that asks a broker for a report.
 func (r *Reporter) senderTo(broker int32) configreport.Send {
 	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 		return r.Peers.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForReports}, req)

@@ -1,4 +1,7 @@
 // Package lag computes the lag of consumer groups and share groups, and counts the records that they lose to retention.
+//
+// Package share defines the words of queues. A scrape is one reading of the metrics. The end of a partition is its high
+// watermark.
 package lag
 
 import (
@@ -47,7 +50,7 @@ type Reporter struct {
 // by group and partition. It sends ListOffsets requests to the other leaders. If a leader does
 // not respond before ctx ends, the values for its partitions are Unknown.
 func (r *Reporter) Report(ctx context.Context) []Lag {
-	var offsets committed // gets a copy of all committed offsets, and lists the distinct partitions among them
+	var offsets committed
 	offsets.read(r.Groups.AllOffsets())
 	endsByPartition := make(map[protocol.TopicPartition]int64, len(offsets.partitions))
 	for _, p := range offsets.partitions {

@@ -94,7 +94,7 @@ func (r *Reporter) listOffsets(
 	const consumer = -1
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = consumer
-	topics := map[string]int{} // the index of each topic in req.Topics; TopicEntry finds a topic there, or appends it
+	topics := map[string]int{}
 	for _, tp := range partitions {
 		t := protocol.TopicEntry(&req.Topics, topics, tp.Topic,
 			func() kmsg.ListOffsetsRequestTopic { return kmsg.ListOffsetsRequestTopic{Topic: tp.Topic} })

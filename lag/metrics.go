@@ -19,7 +19,7 @@ import (
 type Metrics struct {
 	Reporter *Reporter
 
-	// endPoll asks the leaders for the ends (high watermarks) of partitions, and remembers their latest responses.
+	// endPoll asks the leaders for the ends of partitions, and remembers their latest responses.
 	endPoll poll[protocol.TopicPartition, int64]
 	// Each scrape copies all committed offsets. spare is nil or the last scrape's copy, whose memory the next scrape reuses.
 	// Allocating a copy for each scrape would trigger the garbage collector, which delays requests.
@@ -117,7 +117,7 @@ func (s *scrape) write(w *metrics.Writer) {
 		"Committed offsets without a lag, because no leader has ever reported the end of their partition.", s.problems.missing)
 	w.Gauge("gracchus_consumergroup_lags_stale",
 		"Lags from an earlier end of their partition, because no leader has responded in time.", s.problems.stale)
-	lags := s.committed.lags(s.ends) // yields each lag with the index of its partition, sorted by group and partition
+	lags := s.committed.lags(s.ends)
 	type series struct {
 		name, help string
 		value      func(Lag) int64

@@ -19,8 +19,7 @@ const (
 )
 
 // QueueLosses counts the "lost" records of the share groups that this broker coordinates. These are records that a group has not
-// processed yet, but that retention or DeleteRecords has already removed. A share group is also called a queue, and its members
-// are its workers.
+// processed yet, but that retention or DeleteRecords has already removed.
 //
 // The leader of a partition counts lost records too, but it learns of a group only at the group's first fetch. For a queue
 // without workers, only QueueLosses can therefore report them.

@@ -10,9 +10,9 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// QueueMetrics writes the lag of the share groups ("queues") that this broker coordinates. The lag of a share-partition needs two
-// values from other brokers: the end of the partition from its leader, and a summary of the group's progress from the share
-// coordinator. If a broker does not respond in time, its previous response is used, so that a sum does not drop meanwhile.
+// QueueMetrics writes the lag of the share groups that this broker coordinates. The lag of a share-partition needs two values
+// from other brokers: the end of the partition from its leader, and a summary of the group's progress from the share coordinator.
+// If a broker does not respond in time, its previous response is used, so that a sum does not drop meanwhile.
 type QueueMetrics struct {
 	Reporter *QueueReporter
 
@@ -57,7 +57,7 @@ func (r *Reporter) completeQueues(lags map[state.Key]*Lag, ends map[protocol.Top
 		summary, hasSummary := summaries[key]
 		known := hasEnd && hasSummary
 		stale := end.stale || summary.stale
-		problems.count(1, known, stale) // one lag
+		problems.count(1, known, stale)
 		if known {
 			l.End = end.value
 			complete[l] = summary.value
@@ -92,7 +92,7 @@ func writeQueueMetrics(w *metrics.Writer, queues []Queue, problems lagProblems) 
 	}
 	w.Family("gracchus_share_lag_sum", metrics.GaugeKind, help+" The sum of all partitions of the topic.")
 	for _, q := range queues {
-		const groupLabel = "group" // the label that holds Lag.Group
+		const groupLabel = "group"
 		writeSums(w, groupLabel, slices.All(q.Lags), func(l Lag) int64 { return l.Lag })
 	}
 }

@@ -20,8 +20,8 @@ type QueueReporter struct {
 	Status func(group string) []sharestatus.Partition
 }
 
-// Queue is a share group with its lag. A share-partition is the group's state for one partition. Its start offset is the
-// offset below which the group is done with all records.
+// Queue is a share group with its lag. The start offset of a share-partition is the offset below which the group is done with
+// all records.
 type Queue struct {
 	Group   string
 	Workers int // the number of members

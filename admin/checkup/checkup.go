@@ -1,7 +1,7 @@
 // Package checkup runs the checks of a running cluster, for `gracchus doctor` and the console. table.go lists them.
 //
-// It collects the facts with the rights of the client's user. Package diagnose decides what is wrong. Package admin says where
-// the words of its subjects are defined.
+// It collects the facts with the rights of the client's user. Package diagnose decides what is wrong. Packages mirror, share,
+// relay and tiering define the words of mirrors, queues, relay topics and tiered topics.
 //
 // An examination is one run of all checks, and keeps what they find for later checks. Each check returns an outcome: add
 // records problems, say records a sentence about what is fine, and skip records a gap, which is something that could not be

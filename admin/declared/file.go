@@ -1,16 +1,20 @@
 // Package declared compares a cluster with a file that declares its topics, queues, relay topics, ACLs and quotas, its rules for
-// topics, and the settings of its streams groups. Package admin says where the words of these subjects are defined.
-// docs/reference/apply.md describes the file.
+// topics, and the settings of its streams groups. docs/reference/apply.md describes the file.
 //
-// [Parse] reads the file, and [Read] asks the cluster. [NewPlan] and [Export] work only on what Parse and Read have returned.
-// The package changes nothing: cli/apply carries out a plan.
+// [Parse] reads the file, and [Read] asks the cluster. [NewPlan] and [Export] work only on what Parse and Read have returned. The
+// package changes nothing: cli/apply carries out a plan.
 //
 // A file owns what it names: all settings of a topic, a queue or a rule, all ACLs of a principal, and all quotas of an entity.
-// Everything else stays as it is. So each team can have its own file, and no state is stored between runs. ¶ The package uses these
-// words: • A plan lists the changes that make the cluster match a file. An export writes the present state as a new file. • The
-// author is the user who applies a file. • A grant is an Allow ACL, and a denial is a Deny ACL. • A file implies the topics and
-// settings that a plan adds although the file does not state them, such as a queue's dead letter topic and a long lock duration. • A
-// colocated topic is created with the partition leaders of another topic, its model.
+// Everything else stays as it is. So each team can have its own file, and no state is stored between runs.
+//
+// Packages share and relay define the words of queues and relay topics. This package adds:
+//
+//   - A plan lists the changes that make the cluster match a file. An export writes the present state as a new file.
+//   - The author is the user who applies a file.
+//   - A grant is an Allow ACL, and a denial is a Deny ACL.
+//   - A file implies the topics and settings that a plan adds although the file does not state them, such as a queue's dead letter
+//     topic and a long lock duration.
+//   - A colocated topic is created with the partition leaders of another topic, its model.
 package declared
 
 import (

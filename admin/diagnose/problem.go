@@ -1,9 +1,11 @@
 // Package diagnose finds what is wrong with a cluster, why, and what to do about it.
 //
 // Its functions take facts and return problems. They read and ask nothing themselves: package checkup collects the facts for
-// `gracchus doctor` and the console. The catalog lists all kinds of problems. Package admin says where the words of their
-// subjects are defined. Packages failover and budget define those of evictions and budgets. ¶ The named topics of a relay topic
-// are those that its settings name: the targets of its routes, and its alternate, failed and check topics.
+// `gracchus doctor` and the console. The catalog lists all kinds of problems.
+//
+// Packages mirror, share, relay, tiering, failover and budget define the words of mirrors, queues, relay topics, tiered topics,
+// evictions and budgets. The named topics of a relay topic are those that its settings name: the targets of its routes, and its
+// alternate, failed and check topics.
 package diagnose
 
 import (

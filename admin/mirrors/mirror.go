@@ -1,12 +1,19 @@
-// Package mirrors has the client side of the mirror commands. Package mirror defines the words of mirrors.
+// Package mirrors has the client side of the mirror commands.
 //
-// The package describes mirrors (Mirror), carries out a switch (Switch), and makes existing topics follow (Follow). A Drill rehearses
-// a switch. Only a Fence, which stops the source's producers, connects to the source. Everything else reaches the source through this
-// cluster's brokers. ¶ The package adds these words: • A topic or a group follows while the mirror copies it. • A fence makes a topic
-// refuse producers, because the other cluster takes over. • A partition has diverged if it has records that the source lacks. • A
-// round is one of the periodic comparisons of this cluster with the source. • An obstacle is something that a step still waits for. It
-// is lasting if it needs an operator. ¶ A topic's State (package mirrorconfig) tells its leaders what to do. A partition's State
-// (package mirrorstatus) is what its leader reports, and may lag behind.
+// It describes mirrors (Mirror), carries out a switch (Switch) or a drill (Drill), and makes existing topics follow (Follow). Only a
+// Fence, which stops the source's producers, connects to the source. Everything else reaches the source through this cluster's
+// brokers.
+//
+// Package mirror defines the words of mirrors. This package adds:
+//
+//   - A topic or a group follows while the mirror copies it.
+//   - A fence makes a topic refuse producers, because the other cluster takes over.
+//   - A partition has diverged if it has records that the source lacks.
+//   - A round is one of the periodic comparisons of this cluster with the source.
+//   - An obstacle is something that a step still waits for. It is lasting if it needs an operator.
+//
+// A topic's State (package mirrorconfig) tells its leaders what to do. A partition's State (package mirrorstatus) is what its leader
+// reports.
 package mirrors
 
 import (

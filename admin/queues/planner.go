@@ -13,8 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
-// planner fills the Plan for a change of a queue, which is a share group. It begins with the Wish, which is what the user has asked
-// for, and its methods add what follows from that.
+// planner fills a Plan. It begins with the Wish, and its methods add what follows from that.
 type planner struct {
 	*Plan
 	client          *kgo.Client

@@ -21,7 +21,6 @@ const (
 
 var errPatternSize = errors.New("the patterns of the schema are too large")
 
-// pattern is a regular expression of a schema in Go's syntax.
 type pattern struct {
 	text string
 	size int // the estimated number of instructions when it is compiled

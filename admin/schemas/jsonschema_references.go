@@ -42,7 +42,6 @@ func draftOf(document any, otherwise draft) draft {
 	return otherwise
 }
 
-// subschema is a part of a document.
 type subschema struct {
 	value any
 	draft draft

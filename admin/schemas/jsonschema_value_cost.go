@@ -8,12 +8,8 @@ import (
 	"github.com/google/jsonschema-go/jsonschema"
 )
 
-// The JSON Schema library cannot be interrupted. So a survey first estimates the library's work for a record, and a record that would
-// take too long is not validated. The survey has a budget of steps. A step is about the work for one value, or for stepBytes of text.
-// survey.spend takes steps from the budget, and returns false once it is exceeded.
-//
-// This file counts the steps for reading whole values. A schemaVisit embeds the survey, and adds the current schema. Its errorSize is
-// the length of the error text that the library might build, also in steps.
+// This file counts the steps that a survey spends on reading whole values. A schemaVisit embeds the survey, and adds the current
+// schema. Its errorSize is the length of the error text that the library might build, also in steps.
 
 // countValueKeywords counts the work for the keywords that make the library read a whole value, such as enum. Their errors quote
 // the value and the keyword's argument.
@@ -27,7 +23,7 @@ func (v *schemaVisit) countValueKeywords(value any) {
 	if _, isString := value.(string); !isString {
 		// Each entry of enum counts as one more reading of the value. For uniqueItems, an array of n items is read n times only in the
 		// worst case, in which all items have the same hash. Those readings count at a discount.
-		const uniqueItemsDiscount = 32 // this many readings count as one
+		const uniqueItemsDiscount = 32
 		itemCount := itemsComparedInPairs(schema, value)
 		rereadings := len(schema.Enum) + itemCount/uniqueItemsDiscount
 		v.spend(valueSize * rereadings)
@@ -80,7 +76,7 @@ func (s *survey) spendOnReading(value any) (steps int) {
 		s.spend(len(v) / stepBytes)
 	case json.Number:
 		// The library converts a number to an exact fraction, so 1e1000 counts as 1000 digits. The work grows with their square.
-		const maxDigits = 1 << 15 // so that the square fits into an int
+		const maxDigits = 1 << 15
 		const stepsPerNumber, squaredDigitsPerStep = 2, 256
 		exponent := parseNumber(v).exponent
 		digits := int(min(int64(len(v))+max(exponent, -exponent), maxDigits))

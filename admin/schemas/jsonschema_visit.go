@@ -6,19 +6,10 @@ import (
 	"github.com/google/jsonschema-go/jsonschema"
 )
 
-// The JSON Schema library cannot be interrupted, and it gets some keywords wrong. So a survey walks each record with its schema first.
-// It estimates the library's work, to avoid a validation that would take too long. And it runs our own "extra checks" for those keywords.
-//
-// An extra check must know what it means for the whole record if a value does not fit. That is the mismatchEffect. It depends on the
-// keywords above the value's schema. In ascending order:
-//   - mismatchFatal: the record does not fit either, as below "allOf".
-//   - mismatchMayPass: the record may still fit, as below "anyOf".
-//   - mismatchMayHelp: the mismatch may be what makes the record fit, as below "not".
-//
-// Below several keywords, the greatest effect applies. An "anyOf" inside a "not" has mismatchMayHelp.
+// This file is the walk of a survey. Below several keywords, the greatest mismatchEffect applies.
 
-// visit estimates the work of the validation library for one value and one JSON Schema, and spends it from s.stepsLeft. A step is
-// about the work for one value, or for stepBytes of text. All rates in this file are rough.
+// visit estimates the work of the validation library for one value and one JSON Schema, and spends it from s.stepsLeft. All rates in
+// this file are rough.
 //
 // Much of the work is for error texts: the library builds one for each mismatch, even in an alternative that it then drops. So visit
 // returns the length, in steps, of the longest error that the library might build.
@@ -67,7 +58,7 @@ func (v *schemaVisit) countKeywords(value any) {
 	v.descend(mismatchFatal, value, v.part.target) // the schema that $ref names
 	if container := typeOfContainer(value); container != "" && refusesType(schema, container) {
 		// The library stops at the wrong type, and quotes the value in its error. So the error grows by the size of the value.
-		valueSize := v.spendOnReading(value) // in steps
+		valueSize := v.spendOnReading(value)
 		v.errorSize += valueSize
 		return
 	}

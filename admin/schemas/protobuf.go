@@ -50,7 +50,6 @@ type protoRecord struct {
 	flaw       error // the first error that does not stop the decoding
 }
 
-// addFlaw sets r.flaw, unless there is an earlier one.
 func (r *protoRecord) addFlaw(format string, args ...any) {
 	if r.flaw == nil {
 		r.flaw = fmt.Errorf(format, args...)

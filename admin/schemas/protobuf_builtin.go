@@ -1,7 +1,7 @@
 package schemas
 
 import (
-	_ "embed" // for googleFiles
+	_ "embed"
 	"strings"
 
 	"google.golang.org/protobuf/proto"

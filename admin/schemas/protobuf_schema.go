@@ -16,7 +16,6 @@ import (
 // file with the files that it imports. To link a file is to resolve the type names in it, which the library protodesc does.
 // That library refuses some files that registries accept. So it gets a simplified, "plain" copy of each file (see normalize).
 
-// protoFile is one file of a schema.
 type protoFile struct {
 	linked   protoreflect.FileDescriptor       // nil while its imports are being linked
 	messages protoreflect.MessageDescriptors   // the top-level messages; a record names its type by an index into them
@@ -58,7 +57,6 @@ func newProtobuf(s *sources) (codec, error) {
 	return &protobufCodec{messages: file.messages, types: l.types, files: l.files}, nil
 }
 
-// FindFileByPath implements protodesc.Resolver.
 func (l *protoLinker) FindFileByPath(path string) (protoreflect.FileDescriptor, error) {
 	if file := l.files[path]; file != nil && file.linked != nil {
 		return file.linked, nil

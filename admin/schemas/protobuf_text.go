@@ -67,7 +67,7 @@ func checkProtoSize(text []byte) error {
 			depth = max(depth-1, 0)
 		case ';', ',', '.', ':', '=': // these count as marks too
 		default:
-			continue // no punctuation mark
+			continue
 		}
 		marks++
 		if marks > maxValues {

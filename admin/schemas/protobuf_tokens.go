@@ -37,7 +37,7 @@ func firstProtoToken(text string) string {
 		for i := 1; i < len(text); i++ {
 			switch text[i] {
 			case '\\':
-				i++ // an escaped character does not end the string
+				i++
 			case first:
 				return text[:i+1]
 			}

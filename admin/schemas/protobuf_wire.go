@@ -73,7 +73,6 @@ type wireField struct {
 	content  []byte // the field without its tag and its length
 }
 
-// nextField parses the first field in b.
 func nextField(b []byte) (wireField, error) {
 	number, wireType, size := protowire.ConsumeField(b)
 	if size < 0 {

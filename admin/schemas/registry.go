@@ -127,7 +127,7 @@ func (r *Registry) load(key schemaKey) *schema {
 		return s
 	}
 	s := &schema{weight: entryWeight}
-	keep := retryAfter // how long the result is cached
+	keep := retryAfter
 	sources, err := r.client.fetch(r.life, key.id, key.subject())
 	if err == nil {
 		keep = keepFor // even if compile fails, because the same text would fail again
@@ -194,6 +194,6 @@ func compile(s *sources) (format string, c codec, err error) {
 	default:
 		return "", nil, fmt.Errorf("its type %q is not supported, only AVRO, PROTOBUF and JSON", s.kind)
 	}
-	c, err = guarded(func() (codec, error) { return build(s) }) // guarded turns a library's panic into an error
+	c, err = guarded(func() (codec, error) { return build(s) })
 	return format, c, err
 }

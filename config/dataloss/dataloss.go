@@ -63,7 +63,6 @@ func OfMirrorNote(name string, isRemoved bool) string {
 	return "deletes the copies of records that the source has deleted"
 }
 
-// rule says when a change of one setting can delete records.
 type rule struct {
 	topic, broker, group string // the names of the setting
 	policy               string // the setting has an effect only with this cleanup policy

@@ -197,7 +197,7 @@ func (b *Broker) readMigrationPolicy(p values) {
 // readLimits reads the broker's value and bounds for each numeric setting of groups. It then warns of each heartbeat
 // interval that is too long for its session timeout.
 func (b *Broker) readLimits(p values) {
-	for i := range table { // table lists all settings of groups
+	for i := range table {
 		s := &table[i]
 		isNumeric := s.limit != (limit{}) // s.limit has the built-in values of the three properties
 		if !isNumeric {
@@ -240,7 +240,6 @@ func (b *Broker) warn(format string, args ...any) {
 	b.Warnings = append(b.Warnings, fmt.Sprintf(format, args...))
 }
 
-// values has the properties that were given, by name.
 type values map[string]string
 
 func (v values) text(name, otherwise string) string {

@@ -13,8 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// This file checks the values that are set for a group itself. [table] lists all settings. b.limits has the broker's default, minimum
-// and maximum for each numeric one.
+// This file checks the values that are set for a group itself.
 
 // maxValueBytes limits the text of a value. Even a valid number could be long, because its spaces and leading zeros are stored.
 const maxValueBytes = 1024

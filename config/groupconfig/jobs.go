@@ -9,9 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// The "settings for jobs" are those that Gracchus adds to a share group (a queue), so that it can hand out records as jobs to
-// workers. Each parse function below checks the text of one such setting, stores the value in s, and returns the text in its
-// canonical form.
+// The "settings for jobs" are those that Gracchus adds to a share group, for job queues. Each parse function below checks the
+// text of one such setting, stores the value in s, and returns the text in its canonical form.
 
 // The limits of the settings for jobs.
 const (

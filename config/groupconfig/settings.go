@@ -1,7 +1,8 @@
 // Package groupconfig has the settings of consumer groups, share groups and streams groups: those of the broker, and
 // those of one group, which DescribeConfigs and IncrementalAlterConfigs know as the resource GROUP.
 //
-// The package does no I/O. All its values are immutable.
+// The package does no I/O. All its values are immutable. Package share defines the words of queues, and package group those of
+// the other groups.
 package groupconfig
 
 import "time"
@@ -38,7 +39,7 @@ type Queue struct {
 	Renew          bool            // members may renew their locks
 	Backoff        []time.Duration // the waits after the first, second and further failed deliveries; may be empty
 
-	DeadLetterTopic string // gets a "dead letter" for each record that the group gives up; "" means none
+	DeadLetterTopic string // "" means none
 	CopyRecord      bool   // a dead letter has the key, value and headers of its record
 
 	Prefetch      int32         // how many unacknowledged records a member may hold, or 0 for no limit, or PrefetchAuto

@@ -18,7 +18,7 @@ const (
 	LockDuration    = "share.record.lock.duration.ms"
 	DeliveryLimit   = "share.delivery.count.limit"
 
-	// Of a queue (share group). Kafka does not have these settings.
+	// Of a queue. Kafka does not have these settings.
 	Prefetch      = "gracchus.prefetch"
 	Order         = "gracchus.order"
 	Lock          = "gracchus.lock"

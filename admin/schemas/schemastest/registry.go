@@ -4,7 +4,7 @@ package schemastest
 
 import (
 	"crypto/tls"
-	_ "embed" // the recording
+	_ "embed"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"

@@ -11,8 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/java/jvm"
 )
 
-// This file lets the broker replace Bitnami's container image of Kafka: it understands that image's environment variables
-// (c.env) and mounted files.
+// This file lets the broker replace Bitnami's container image of Kafka: it understands that image's variables and mounted
+// files.
 
 // prepareBitnami finds out whether the container is set up for Bitnami's image. If so, it renames the variables that have
 // older names, finds the mounted files, and reads the overrides in KAFKA_EXTRA_FLAGS.
@@ -43,7 +43,6 @@ func (c *Container) isBitnami() bool {
 // findMountedFiles looks for a server.properties and a JAAS file.
 func (c *Container) findMountedFiles() error {
 	c.mountedPropertiesFile = c.mounted("server.properties")
-	// c.input.File was given to the broker directly.
 	if c.mountedPropertiesFile != "" && c.input.File != "" && !sameFile(c.mountedPropertiesFile, c.input.File) {
 		return fmt.Errorf("there are two files with settings, %s and %s: remove one of them", c.input.File, c.mountedPropertiesFile)
 	}
@@ -81,7 +80,7 @@ func (c *Container) checkAgainstMountedFile(found map[string]string) error {
 		return nil
 	}
 	for _, property := range slices.Sorted(maps.Keys(found)) {
-		inFile := c.has(property) // the container has only the file's properties so far
+		inFile := c.has(property)
 		differs := c.value(property) != strings.TrimSpace(found[property])
 		concernsData := c.input.IsProperty(property) && dataWords().MatchString(property) // CheckUnknown judges the others
 		if differs && (inFile || concernsData) {

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// This file reads the SASL users from the environment variables (c.env) of Bitnami's Kafka image. There are users for clients, and
-// one inter-broker user, as which this broker logs in at the other brokers.
+// This file reads the SASL users from the environment variables of Bitnami's Kafka image. There are users for clients, and one
+// inter-broker user, as which this broker logs in at the other brokers.
 
 const (
 	clientUsersVar     = "KAFKA_CLIENT_USERS"

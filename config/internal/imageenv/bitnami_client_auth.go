@@ -10,8 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
 )
 
-// This file sets ssl.client.auth from the variables of Bitnami's Kafka image. If the operator has given the property another value,
-// c.fill keeps that value, while c.setForVariable fails.
+// This file sets ssl.client.auth from the variables of Bitnami's Kafka image.
 
 const clientAuthProperty = "ssl.client.auth"
 
@@ -96,7 +95,7 @@ func (c *Container) takesDefaultClientAuth() bool {
 	if c.mountedPropertiesFile != "" {
 		return false
 	}
-	// c.sources has the variable that each property comes from. KAFKA_SSL_KEYSTORE_* are variables of other images.
+	// KAFKA_SSL_KEYSTORE_* are variables of other images.
 	hasForeignVariable := slices.ContainsFunc(slices.Collect(maps.Values(c.sources)), func(variable string) bool {
 		return strings.HasPrefix(variable, "KAFKA_SSL_KEYSTORE_")
 	})

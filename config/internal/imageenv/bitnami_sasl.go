@@ -19,7 +19,6 @@ const (
 	mechanismsProperty = "sasl.enabled.mechanisms"
 )
 
-// userPlan is the state of addUsers while it goes through the listeners.
 type userPlan struct {
 	accounts         accounts // the users in the variables
 	modulesAreInFile bool     // a file of the operator has the login modules, so none is generated
@@ -128,7 +127,6 @@ func (c *Container) addMechanismUsers(plan *userPlan, l listener, mechanism stri
 	return nil
 }
 
-// acceptUsers records that a listener accepts users.
 func (p *userPlan) acceptUsers(login saslLogin) {
 	p.acceptsClients = true
 	p.acceptsBroker = p.acceptsBroker || login.includesBroker

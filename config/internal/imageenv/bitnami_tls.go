@@ -8,8 +8,7 @@ import (
 	"strings"
 )
 
-// This file turns the certificate files of Bitnami's Kafka image into the properties of key stores and trust stores. c.fill sets a
-// property only if the operator has not.
+// This file turns the certificate files of Bitnami's Kafka image into the properties of key stores and trust stores.
 
 // addStores sets the key store and the trust store of the listeners to the files in Bitnami's folder certs.
 // It fails if a listener then lacks a store that it needs.

@@ -11,8 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
 )
 
-// This file reads the environment variables (c.env) of Bitnami's container image of Kafka.
-
 // bitnamiOptions matches the variables that Bitnami's scripts read themselves, such as KAFKA_TLS_TYPE, KAFKA_CLIENT_USERS
 // and KAFKA_ZOOKEEPER_PROTOCOL. The image's other variables begin with KAFKA_CFG_ and stand for properties.
 var bitnamiOptions = lazyregexp.New(`^(` + strings.Join([]string{

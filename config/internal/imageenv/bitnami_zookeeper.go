@@ -6,13 +6,7 @@ import (
 	"strings"
 )
 
-// This file turns the ZooKeeper variables of Bitnami's Kafka image into broker properties. c.env has the environment variables.
-//
-//   - c.fill(property, value) sets a property, unless the operator has set it.
-//   - c.fillFrom(variable, property) is c.fill with the value of a variable, if that is not empty.
-//   - c.setForVariable(variable, property, value) sets a property that a variable demands. It fails if the operator has set
-//     another value.
-//   - c.choice(variable, values...) reads a variable that must have one of the values. The first value is the default.
+// This file turns the ZooKeeper variables of Bitnami's Kafka image into broker properties.
 
 const (
 	zooKeeperProtocol = "KAFKA_ZOOKEEPER_PROTOCOL"

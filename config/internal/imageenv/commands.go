@@ -8,8 +8,7 @@ import (
 	"strings"
 )
 
-// Gracchus accepts the environment variables of other Kafka container images, such as Bitnami's and wurstmeister's. This file
-// handles the variables that run commands or scripts. c.env is a copy of the environment, which later steps turn into properties.
+// This file handles the variables that run commands or scripts.
 
 // commands lists the variables with a shell command that prints the value of a property. wins says that the command runs even if
 // the property's ordinary variable, such as KAFKA_BROKER_ID, is set. That is so in Bitnami's image, but not in wurstmeister's.

@@ -5,7 +5,6 @@ import (
 	"strings"
 )
 
-// Gracchus can replace a container image of Kafka, such as Apache's or Bitnami's, and takes that image's environment variables.
 // This file adds the defaults that the replaced image would have.
 
 // AddDefaults sets the listeners and the broker id, if the operator has not. dirs are the log directories.

@@ -11,9 +11,8 @@ import (
 	"strings"
 )
 
-// Gracchus can replace the Docker images of Apache, Confluent, Bitnami and wurstmeister. Each has its own default log
-// directory. This file finds the one that a container was set up for, so that the broker neither overlooks existing data nor
-// writes outside of the volume. c.path maps a path of the images below a root directory, which is "/" except in tests.
+// Each of the replaced images has its own default log directory. This file finds the one that a container was set up for, so
+// that the broker neither overlooks existing data nor writes outside of the volume.
 
 // The default log directories of the images.
 const (

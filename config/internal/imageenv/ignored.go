@@ -10,9 +10,9 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
 )
 
-// Environment variables such as KAFKA_LOG_DIRS set broker properties, and c.sources has the variable behind each property.
-// Kafka ignores an unknown property. But ignoring a misspelt one could open the broker to everyone, or lose data. This file
-// therefore refuses the unknown variables that seem to be about security or data.
+// Environment variables such as KAFKA_LOG_DIRS set broker properties. Kafka ignores an unknown property. But ignoring a
+// misspelt one could open the broker to everyone, or lose data. This file therefore refuses the unknown variables that seem to
+// be about security or data.
 
 // These match a name that contains one of the words as a whole, between dots, underscores or hyphens.
 var (

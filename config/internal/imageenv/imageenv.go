@@ -63,11 +63,11 @@ func Read(in Input) (*Container, error) {
 		}
 	}
 	steps := []func() error{
-		c.readFileVariables,      // replaces NAME_FILE by NAME, with the content of that file
-		c.refuseScripts,          // fails if the image would run scripts of the operator
-		c.runCommands,            // replaces NAME_COMMAND by NAME, with the command's output
-		c.prepareBitnami,         // finds Bitnami's mounted files, and renames its older variables
-		c.readFile,               // the remaining steps add to the properties of this file
+		c.readFileVariables,
+		c.refuseScripts, // fails if the image would run scripts of the operator
+		c.runCommands,
+		c.prepareBitnami, // finds Bitnami's mounted files, and renames its older variables
+		c.readFile,
 		c.addVariables,           // the variables that stand for one property each
 		c.addTopics,              // the topics to create
 		c.addSecrets,             // the variables that name files with secrets
@@ -98,7 +98,6 @@ func (c *Container) warn(format string, args ...any) {
 	c.Warnings = append(c.Warnings, fmt.Sprintf(format, args...))
 }
 
-// readFile reads the server.properties.
 func (c *Container) readFile() (err error) {
 	if file := cmp.Or(c.input.File, c.mountedPropertiesFile); file != "" {
 		c.Properties, err = c.input.ReadProperties(file)

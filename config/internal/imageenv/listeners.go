@@ -9,8 +9,7 @@ import (
 )
 
 // This file reads the listeners from a container's properties, and derives missing ones as the start scripts of Kafka's container
-// images (Apache's, Confluent's, Bitnami's and wurstmeister's) do. c.has reports whether a property is set, even to an empty
-// value. c.sources maps a property to the environment variable that set it. Properties from a file are not in c.sources.
+// images (Apache's, Confluent's, Bitnami's and wurstmeister's) do.
 
 const (
 	protocolMapProperty = "listener.security.protocol.map"
@@ -66,8 +65,8 @@ func (c *Container) interBroker() string {
 func (c *Container) addListeners() error {
 	c.addOldAddresses()
 	advertised := c.value("advertised.listeners")
-	variable := c.sources["advertised.listeners"] // the variable that has set it, or ""
-	if variable == "" {                           // there is nothing to derive the listeners from
+	variable := c.sources["advertised.listeners"]
+	if variable == "" { // there is nothing to derive the listeners from
 		return nil
 	}
 	if c.sources["listeners"] != "" { // a variable gives the listeners already

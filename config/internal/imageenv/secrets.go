@@ -34,7 +34,7 @@ func (c *Container) addSecrets() error {
 	}
 	for _, s := range secrets {
 		name := c.value(s.from)
-		variable := c.sources[s.from] // the environment variable that has set the property, or ""
+		variable := c.sources[s.from]
 		if variable == "" {
 			continue
 		}

@@ -35,7 +35,7 @@ func (c *Container) correctName(property string) string {
 		return property
 	}
 	hyphenated := strings.Replace(property, ".scram.sha.", ".scram-sha-", 1)
-	rest := strings.TrimPrefix(hyphenated, listenerPrefix) // the part after "listener.name."
+	rest := strings.TrimPrefix(hyphenated, listenerPrefix)
 	// Find the listener whose name, written with dots, is a prefix of rest. The remainder must be a real property, optionally with
 	// a SASL mechanism in front.
 	for _, listener := range c.mentionedListeners() {

@@ -37,7 +37,6 @@ func isServiceLink(name, value string) bool {
 	return serviceLink().MatchString(name) || (strings.HasSuffix(name, "_PORT") && strings.Contains(value, "://"))
 }
 
-// addVariables adds the properties that environment variables stand for.
 func (c *Container) addVariables() error {
 	fromVariables := map[string]string{}
 	var java []string
