@@ -1,15 +1,15 @@
-// Package broker builds a broker from its components, starts them in a fixed order, and stops them
-// in the opposite order.
+// Package broker builds a broker from its components, starts them in a fixed order, and stops them in the opposite order.
 //
-// A single broker is a cluster of one. It registers in ZooKeeper, is elected controller, writes the
-// states of partitions, and sends itself LeaderAndIsr and UpdateMetadata requests. Therefore a
-// laptop and a large cluster run the same code. If no ZooKeeper is configured, the broker runs one
-// in its own process, and uses it through the same client.
+// A single broker is a cluster of one. It registers in ZooKeeper, is elected controller, writes the states of partitions, and
+// sends itself LeaderAndIsr and UpdateMetadata requests. Therefore a laptop and a large cluster run the same code. If no
+// ZooKeeper is configured, the broker runs one in its own process, and uses it through the same client.
 //
 // Znodes, requests between brokers and log files are those of Kafka 3.9. A broker can therefore take over the log directories
-// of a Kafka broker and hand them back, and Kafka's and ZooKeeper's tools work. ¶ The type parts holds the components. Its
-// methods in the files start_*.go are the steps of the start, and parts.go has their order. ¶ Packages mirror, share, relay,
-// tiering and cluster/failover define the words of their subjects, and package backup/review those of a restore.
+// of a Kafka broker and hand them back, and Kafka's and ZooKeeper's tools work.
+//
+// The type parts holds the components. Its methods in the files start_*.go are the steps of the start, and parts.go has their
+// order. Packages mirror, share, relay, tiering and cluster/failover define the words of their subjects, and package
+// backup/review those of a restore.
 package broker
 
 import (

@@ -80,6 +80,7 @@ func (p *parts) checkExposure(context.Context) error {
 	return nil
 }
 
+// Stop stops following the ACLs.
 func (a *authorizer) Stop(ctx context.Context) error {
 	err := a.acls.Stop(ctx)
 	if a.session != nil {

@@ -1,8 +1,8 @@
 package protocol
 
-// RelayClientID is the client id with which a broker produces records itself: dead letters, and the copies
-// of a relay topic's records. If the sender also has the permission ClusterAction, such a Produce request
-// needs no ACL on the target topic, and counts against no quota. The requests that read the copies back need no ACL either.
+// RelayClientID is the client id with which a broker produces records itself: dead letters, and the records that a relay
+// forwards. If the sender also has the permission ClusterAction, such a Produce request needs no ACL on the target topic, and
+// counts against no quota. The requests that read these records back need no ACL either.
 const RelayClientID = "__gracchus_relay"
 
 // OversizeID marks a Produce request with [RelayClientID] whose batch may exceed max.message.bytes.

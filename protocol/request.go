@@ -45,9 +45,8 @@ func EncodeRequest(dst []byte, correlationID int32, clientID string, req kmsg.Re
 // DecodeRequest decodes the body that ParseRequestHeader returned. Byte slices
 // of the request alias body; strings are copies.
 //
-// The body is first checked against the request's "shape", the list of its fields and their types (shape.go), so that the decoder
-// allocates only for elements whose bytes are really there. Decoding therefore allocates at most a
-// few dozen bytes for each byte of the body.
+// The body is first checked against the request's shape, so that the decoder allocates only for elements whose bytes are really
+// there. Decoding therefore allocates at most a few dozen bytes for each byte of the body.
 //
 // The error wraps ErrUnknownAPIKey if the key has no shape, and otherwise ErrMalformed.
 func DecodeRequest(h RequestHeader, body []byte) (kmsg.Request, error) {

@@ -15,7 +15,7 @@ import (
 func ParseResponseHeader(frame []byte, key APIKey, version int16) (correlationID int32, body []byte, err error) {
 	r := wire.NewReader(frame, hasResponseTags(key, version))
 	correlationID = r.Int32()
-	r.Tags(nil) // skips the tagged fields, if the header has any
+	r.Tags(nil)
 	if err := r.Err(); err != nil {
 		return 0, nil, fmt.Errorf("header of the response to %v: %w", key, err)
 	}
@@ -32,9 +32,8 @@ func hasResponseTags(key APIKey, version int16) bool {
 // DecodeResponse decodes the body of a response into resp. The caller must have set the version of
 // resp. Byte slices of resp alias body; strings are copies.
 //
-// It first checks that the body really has the fields that it announces. Otherwise kmsg would loop
-// for as many tagged fields as a broken peer claims. The check follows the body's "shape", a
-// description of its fields. responseShapes has one for each API whose responses a broker reads.
+// It first checks that the body really has the fields that it announces. Otherwise kmsg would loop for as many tagged fields as
+// a broken peer claims. responseShapes has a shape for each API whose responses a broker reads.
 //
 // The error wraps ErrUnknownAPIKey if responseShapes lacks the key, and otherwise ErrMalformed.
 func DecodeResponse(resp kmsg.Response, body []byte) error {

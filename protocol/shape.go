@@ -2,12 +2,7 @@ package protocol
 
 import "math"
 
-// The shape of a request or response lists its fields with their types on the wire. checkShape compares a body with its shape before
-// the body is decoded. This file has the functions with which shapes are written down, for example:
-//
-//	request(3, str("Group"), list("Topics", str("Name"), array("Partitions", i32)).since(1))
-//
-// shape_table.go lists the shapes, and the other files shape_*.go define them by subject.
+// This file has the functions with which shapes are written down. shape_table.go explains the notation.
 
 // kind is the wire type of a field.
 type kind uint8

@@ -1,14 +1,7 @@
 package protocol
 
-// This file has the shapes of the requests that pass between the controller and the other brokers,
-// and of some of their responses. A shape lists the fields of a message in their order on the wire, with Kafka's names:
-//
-//	request(7, ...)        a request, described up to version 7; response is the same for a response
-//	i32("Name")            a field of a simple type; a boolean is an i8, and blob is an array of bytes
-//	array("Name", i32)     an array of a simple type
-//	list("Name", ...)      an array of structures with the given fields
-//	.since(2), .until(4)   the first and the last version that has the field
-//	.tagged(0, 8)          a tagged field with tag 0, from version 8 on
+// This file has the shapes of the requests that pass between the controller and the other brokers, and of some of their
+// responses.
 //
 // Where Kafka uses one structure in two lists, both lists repeat all of its fields. A list may therefore name a field that
 // none of the list's own versions has.

@@ -1,14 +1,7 @@
 package protocol
 
-// This file has the shapes of the requests that concern classic groups, consumer groups and committed offsets,
-// and of some of their responses. A shape lists the fields of a message in their order on the wire. A body is checked against its
-// shape before it is decoded, so that forged array lengths cannot make the decoder allocate much memory. The notation:
-//
-//	request(6, ...)        a request, described up to version 6; response is the same for a response
-//	i32("Name")            a field of a simple type: i8 (also for booleans), i16, i32, i64, uuid, str or blob
-//	array("Name", str)     an array of a simple type
-//	list("Name", ...)      an array of structures with the given fields
-//	.since(1), .until(3)   the first and the last version that has the field
+// This file has the shapes of the requests that concern classic groups, consumer groups and committed offsets, and of some of
+// their responses.
 
 var findCoordinatorRequest = request(6,
 	str("Key").until(3),

@@ -1,12 +1,6 @@
 package protocol
 
 // This file has the shapes of the requests that write, read and delete records, and of some of their responses.
-// A shape lists the fields of a message in their order on the wire. A message is checked against its shape before it is
-// decoded, so that a false count cannot make the decoder allocate much memory.
-//
-// The first argument of request and response is the highest version that is described. A list is an array of structures, an
-// array has a simple type, and a group is one structure. since and until give the first and the last version that has a field.
-// tagged(0, 12) marks a tagged field with tag 0, from version 12 on.
 
 var produceRequest = request(13,
 	str("TransactionalId").since(3),

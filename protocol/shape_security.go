@@ -1,12 +1,6 @@
 package protocol
 
-// This file has the shapes of the requests that concern authentication, ACLs and quotas,
-// and of some of their responses. A shape lists the fields of a message in their order on the wire.
-// The broker checks a body against its shape before decoding it, so that false lengths cannot cause
-// huge allocations. Only the sizes of fields matter for that, so a bool is an i8, and a float an i64.
-//
-// request(3, ...) describes the versions up to 3, and .since(1) marks a field that version 1 has added.
-// list is an array of structures, and array one of a simple type. shape_table.go has the whole notation.
+// This file has the shapes of the requests that concern authentication, ACLs and quotas, and of some of their responses.
 
 var saslHandshakeRequest = request(1,
 	str("Mechanism"),

@@ -1,12 +1,6 @@
 package protocol
 
-// This file has the shapes of the requests that concern share groups and their states, and of some of their responses. A shape
-// lists the fields of a message in their order on the wire, with Kafka's names:
-//
-//	request(2, ...)        a request, described up to version 2; response is the same for a response
-//	array("Name", i32)     an array of a simple type
-//	list("Name", ...)      an array of structures with the given fields
-//	.since(1), .until(0)   the first and the last version that has the field
+// This file has the shapes of the requests that concern share groups and their states, and of some of their responses.
 
 var shareGroupHeartbeatRequest = request(1,
 	str("GroupId"),

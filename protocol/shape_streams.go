@@ -1,11 +1,6 @@
 package protocol
 
 // This file has the shapes of the requests that concern streams groups, and of some of their responses.
-// A shape lists the fields of a message in their order on the wire. A message is checked against its shape before it is
-// decoded, so that a false count cannot make the decoder allocate much memory.
-//
-// The first argument of request and response is the highest version that is described. A list is an array of structures, an
-// array has a simple type, and a group is one structure. An optional is a structure that may be null.
 
 var streamsGroupHeartbeatRequest = request(0,
 	str("GroupId"),

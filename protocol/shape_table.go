@@ -1,8 +1,7 @@
 package protocol
 
-// A shape lists the fields of a request or response in their order on the wire, with the names that Kafka's
-// protocol gives them. The broker checks untrusted bytes against the shape before kmsg, the protocol library, decodes them.
-// This file finds the shape for an API key. The files shape_*.go define the shapes, with the functions of shape.go:
+// This file finds the shape for an API key. The files shape_*.go define the shapes, with the functions of shape.go and Kafka's
+// names of the fields:
 //
 //	request(3, ...)          a request, described up to version 3; response is the same for a response
 //	i32("Name")              a field of a simple type: i8, i16, i32, i64, uuid, str or blob

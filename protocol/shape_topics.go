@@ -1,15 +1,7 @@
 package protocol
 
-// This file has the shapes of the requests that describe and manage the cluster, its topics and their settings,
-// and of some of their responses. A shape lists the fields in their order on the wire. A message is checked against
-// its shape before it is decoded (shapewalker.go). The notation, which shape_table.go explains in full:
-//
-//	request(4, ...)          a request, described up to version 4; response is the same for a response
-//	array("Name", i32)       an array of a simple type; a boolean is an i8
-//	list("Name", ...)        an array of structures with the given fields
-//	optional("Name", ...)    one structure that may be null
-//	.since(2), .until(5)     the first and the last version that has the field
-//	.tagged(0, 3)            a tagged field with tag 0, from version 3 on
+// This file has the shapes of the requests that describe and manage the cluster, its topics and their settings, and of some of
+// their responses.
 
 var apiVersionsRequest = request(4,
 	str("ClientSoftwareName").since(3),

@@ -1,13 +1,6 @@
 package protocol
 
-// This file has the shapes of the requests that concern producer ids and transactions,
-// and of some of their responses. A shape lists the fields of a message in their order on the wire, with Kafka's names:
-//
-//	request(5, ...)        a request, described up to version 5; response is the same for a response
-//	i32("Name")            a field of a simple type; a boolean is an i8
-//	array("Name", i32)     an array of a simple type
-//	list("Name", ...)      an array of structures with the given fields
-//	.since(4), .until(3)   the first and the last version that has the field
+// This file has the shapes of the requests that concern producer ids and transactions, and of some of their responses.
 
 var initProducerIdRequest = request(5,
 	str("TransactionalId"),

@@ -6,11 +6,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// The shape of a request or response lists its fields with their types on the wire. This file
-// checks a body against its shape before the decoder, package kmsg, sees it. The decoder trusts the peer: it
-// allocates arrays by the claimed counts, and loops over up to four billion claimed tagged fields.
-// After the check, every counted element is known to be there, so the cost of decoding is
-// proportional to the bytes that arrived.
+// This file checks a body against its shape before the decoder, package kmsg, sees it. The decoder trusts the peer: it
+// allocates arrays by the claimed counts, and loops over up to four billion claimed tagged fields. After the check, every
+// counted element is known to be there, so the cost of decoding is proportional to the bytes that arrived.
 
 // checkShape checks a body against its shape. table has the shapes of all requests or of all responses, by API key. elements is
 // how many strings and structures the body's arrays are allowed to have in total. The result says how many they have. It counts
@@ -65,7 +63,7 @@ func (w *shapeWalker) field(f *shape) {
 		w.r.NullableString()
 	case kindBytes:
 		w.r.NullableBytes()
-	case kindGroup: // one structure
+	case kindGroup:
 		w.structure(f.parts)
 	case kindOptional:
 		if w.r.Int8() != -1 {

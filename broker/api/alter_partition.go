@@ -29,7 +29,7 @@ func (h *controllerHandlers) alterPartitionElements(body int) int {
 	return n
 }
 
-// alterPartition changes in-sync replicas.
+// alterPartition changes in-sync replicas. Leaders ask the controller for it (KIP-497).
 func (h *controllerHandlers) alterPartition(
 	ctx context.Context, r *server.Request, req *kmsg.AlterPartitionRequest, resp *kmsg.AlterPartitionResponse,
 ) error {

@@ -24,6 +24,7 @@ type deadLetterRights struct {
 	shares *group.Shares
 }
 
+// CheckWrite returns an error unless the sender may write to the dead letter topic.
 func (d deadLetterRights) CheckWrite(topic string) error {
 	if !authorizeOne(d.r, acl.Write, acl.Topic, topic) {
 		return apierror.New(kerr.TopicAuthorizationFailed,

@@ -9,9 +9,8 @@
 // decoders and encoders, which do not allocate. Before kmsg decodes a request, package protocol checks
 // that the frame really has as many elements as it announces. A false count thus allocates no memory.
 //
-// A report is a status that Gracchus's own tools ask for, and that DescribeConfigs returns as the value of a read-only setting.
-// Package protocol/configreport defines the words of reports. Packages mirror, share, relay and tiering define those of their
-// subjects. Each report has a function …Report, which returns its value or nil for none, and may have a function …Rights, which
+// Package protocol/configreport defines what a report is. Packages mirror, share, relay and tiering define the words of their
+// subjects. Each report has a function …Report, which returns its value or nil for none. It may have a function …Rights, which
 // authorizes it first (see configReport). Both get a describedResource, which is one resource of the request.
 //
 // Several handlers have the same fields. view is the broker's metadata cache. codes converts errors to Kafka's error codes. catchUp

@@ -244,6 +244,7 @@ func filling(dst []byte, restBytes int64) []byte {
 	return dst
 }
 
+// Release releases the stored batches.
 func (c *conversion) Release() {
 	if c.stored.Owner != nil {
 		c.stored.Owner.Release()

@@ -189,4 +189,5 @@ func (c *skippingCopier) add(b []byte) {
 	c.copied += copy(c.dst[c.copied:], b[skipped:])
 }
 
+// Release is called when the response has been sent or dropped.
 func (a *allTopics) Release() { a.cache.unregister(a) }

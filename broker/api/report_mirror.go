@@ -16,8 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file has the reports about mirrors. Some reports are commands: the request makes the broker act, and the value is the
-// outcome.
+// This file has the reports about mirrors.
 
 // Mirrors produces the reports. *mirror.Manager implements it.
 type Mirrors interface {

@@ -14,6 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
+// Config says what a Reporter reports, and how.
 type Config struct {
 	BrokerID int32
 	Settings config.CruiseControl
@@ -22,6 +23,7 @@ type Config struct {
 	Logger   *slog.Logger
 }
 
+// ClientOptions returns the options of a Reporter's client.
 func ClientOptions() []kgo.Opt {
 	// Produce is limited to version 12. Later versions name topics by id, and kgo keeps the old id of a topic that was
 	// deleted and created again.
@@ -37,6 +39,7 @@ func ClientOptions() []kgo.Opt {
 	}
 }
 
+// Reporter sends a report at each interval until it is stopped.
 type Reporter struct {
 	cfg     Config
 	meter   meter // turns the broker's metrics into records; it computes rates from the counters of the last report
@@ -44,6 +47,7 @@ type Reporter struct {
 	running async.Group
 }
 
+// Start returns a Reporter that runs.
 func Start(cfg Config) *Reporter {
 	r := &Reporter{cfg: cfg}
 	r.running.Go(r.run)

@@ -26,11 +26,13 @@ type PartitionData struct {
 	LastFetchedEpoch   int32 // −1: none
 }
 
+// PartitionRequest is one partition of a request.
 type PartitionRequest struct {
 	Key
 	PartitionData
 }
 
+// Request is a Fetch request.
 type Request struct {
 	SessionID, SessionEpoch int32
 	ByID                    bool // the request names topics by id
@@ -76,6 +78,7 @@ type Reader struct {
 	ClientID       string // for replica.Partition.NoteMiss
 }
 
+// IsFollower reports whether a follower fetches.
 func (r *Reader) IsFollower() bool { return r.ReplicaID >= 0 }
 
 // Response is the result of a Request. Each result has a Range, the part of a segment with its records. A Range can keep the
@@ -96,6 +99,7 @@ func (r *Response) Release() {
 	}
 }
 
+// Result is the result of one partition.
 type Result struct {
 	Key
 	Offset   int64 // as requested

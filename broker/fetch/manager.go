@@ -23,6 +23,7 @@ const (
 // AnySessions, as Config.ClientSessions, allows as many sessions as fit into their memory.
 const AnySessions = math.MaxInt
 
+// Config has the limits of a Manager.
 type Config struct {
 	ClientSessions       int   // how many sessions clients may have
 	ClientSessionBytes   int64 // the memory for all sessions of clients
@@ -58,6 +59,7 @@ type readerBudgets struct {
 	waiting  budget.Memory // for the sets of fetches without a session
 }
 
+// New returns a Manager for the partitions of this broker.
 func New(cfg Config, replicas *replica.Replicas) (*Manager, error) {
 	if replicas == nil {
 		return nil, errors.New("fetch: replicas are required")

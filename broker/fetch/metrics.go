@@ -5,6 +5,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
+// WriteMetrics writes the metrics of the fetch sessions.
 func (m *Manager) WriteMetrics(w *metrics.Writer) {
 	sessions, partitions := m.Count()
 	w.Gauge("kafka_server_fetchsessioncache_numincrementalfetchsessions", "Fetch sessions.", int64(sessions))

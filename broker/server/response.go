@@ -164,6 +164,7 @@ func (p *Response) TruncateTo(n int) {
 // ResponsePool creates responses without a request or header, for tests and benchmarks of encoders.
 type ResponsePool struct{ pool bufferPool }
 
+// NewResponsePool returns an empty pool.
 func NewResponsePool() *ResponsePool { return &ResponsePool{} }
 
 // NewResponse returns an empty response.

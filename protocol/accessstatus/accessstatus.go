@@ -1,11 +1,10 @@
 // Package accessstatus has the reports that let a client check, before it changes ACLs or users,
 // whether the change would lock out itself or the brokers. It is not a promised API.
 //
-// A report is a read-only setting whose value is JSON; see package configreport. To get one, a client
-// sends DescribeConfigs for one BROKER resource, and names one report.
+// Package configreport defines the word report. To get one, a client sends DescribeConfigs for one BROKER resource, and names
+// one report.
 package accessstatus
 
-// The names of the reports.
 const (
 	ClientName = "gracchus.access.client" // a [Client]; needs no permission
 	PolicyName = "gracchus.access.policy" // a [Policy]; needs DESCRIBE_CONFIGS or ALTER on the cluster

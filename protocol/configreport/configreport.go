@@ -1,8 +1,9 @@
 // Package configreport asks brokers for the reports that Gracchus adds to DescribeConfigs. Its API may change in any release.
 //
-// A report is a read-only setting of a broker, a topic or a group, and its value is JSON. A broker returns it only
-// to a request that names it. Kafka and earlier releases leave out the names that they do not know.
-// broker/api/reports.go lists the reports, and the rights that a client needs for each.
+// A report is a read-only setting of a broker, a topic or a group, and its value is JSON. A broker returns it only to a request
+// that names it. Kafka and earlier releases leave out the names that they do not know. A command is a report that makes the
+// broker act, and whose value is the outcome. broker/api/reports.go lists the reports, and the rights that a client needs for
+// each.
 package configreport
 
 import (
@@ -64,7 +65,7 @@ func AskBrokers[T any](
 	ctx context.Context, to func(broker int32) Send, kind kmsg.ConfigResourceType, name string, resources map[int32][]string,
 ) map[int32]map[string]Result[T] {
 	all := make(map[int32]map[string]Result[T], len(resources))
-	var mu sync.Mutex // guards all
+	var mu sync.Mutex
 	var asking sync.WaitGroup
 	for broker, own := range resources {
 		asking.Go(func() {

@@ -17,7 +17,6 @@ import (
 // Action is what a fault does to a request.
 type Action string
 
-// The actions.
 const (
 	Lose   Action = "lose"   // carry the request out, and then close the connection without the response
 	Refuse Action = "refuse" // respond with an error, and do not carry the request out
@@ -33,7 +32,6 @@ const (
 	maxNameBytes = 255
 )
 
-// maxDelay is the longest delay.
 const maxDelay = time.Hour
 
 // Fault is a fault with its hits. Its JSON is a stored format, and the output of "gracchus fault --json".

@@ -9,10 +9,6 @@ import (
 // This file builds the Huffman codes of a DEFLATE block. A code maps code words, or just words, to
 // the symbols of an alphabet. It is fully defined by the length of each symbol's word. Section numbers
 // refer to RFC 1951.
-//
-// A symbol is a literal byte, the end of the block, or a part of a match: the length or the distance of a
-// repetition of earlier output. A symbol of a match stands for a range of values. Its word is followed by
-// extra bits, which are added to the base of the range.
 
 // The sizes of the alphabets. The literal alphabet also has the end of the block and the lengths of matches. The last two symbols
 // of the literal alphabet and of the distance alphabet are invalid. Only the fixed codes, which the RFC defines, have words for them.
@@ -74,7 +70,7 @@ var wordLengthOrder = [wordLengthSymbols]uint8{16, 17, 18, 0, 8, 7, 9, 6, 10, 5,
 // readCodes reads the header of a dynamic block (section 3.2.7), and builds its codes. It returns
 // false if the header is invalid.
 func (d *decoder) readCodes(codes *blockCodes) bool {
-	// How many word lengths the header gives for each of the three codes. d.take(n) reads a number of n bits.
+	// How many word lengths the header gives for each of the three codes.
 	literalCount := 257 + d.take(5)
 	distanceCount := 1 + d.take(5)
 	headerCount := 4 + d.take(4)

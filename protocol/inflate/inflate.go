@@ -23,7 +23,6 @@ import (
 // of gzip has this size.
 const Padding = 8
 
-// The types of blocks.
 const (
 	storedBlock = iota
 	fixedBlock

@@ -1,8 +1,6 @@
 package inflate
 
-// symbol is the meaning of a Huffman code word, packed into one number. In DEFLATE (RFC 1951), a code word may
-// be followed by extra bits, which are added to the symbol's base to give its value. The bytes,
-// from the lowest:
+// symbol is the meaning of a Huffman code word, packed into one number. The bytes, from the lowest:
 //
 //	0     the length in bits of the code word plus its extra bits
 //	1     the length in bits of the code word alone

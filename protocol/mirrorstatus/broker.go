@@ -5,8 +5,7 @@ import (
 	"slices"
 )
 
-// Broker is a broker's report on all that it knows about mirrors. A mirror copies topics, the offsets of groups, and ACLs from
-// another cluster, the source. A "round" is one comparison of the two clusters.
+// Broker is a broker's report on all that it knows about mirrors. A "round" is one comparison of the two clusters.
 type Broker struct {
 	Partitions map[string][]Partition `json:"partitions,omitempty"` // the partitions that it leads, by topic
 	Rounds     map[string]Round       `json:"rounds,omitempty"`     // the last round of each mirror
@@ -57,5 +56,5 @@ type Topic struct {
 	State        string           `json:"state"`             // the value of the topic's setting for its mirror state
 	LeaderEpochs []int32          `json:"leaderEpochs"`      // by partition; empty while the topic is being created
 	Stopped      map[int32]string `json:"stopped,omitempty"` // by partition: why it cannot be copied further, such as "diverged"
-	Ends         []int64          `json:"ends,omitempty"`    // by partition: the offset at which the copy has ended
+	Ends         []int64          `json:"ends,omitempty"`    // by partition: the offset at which copying has ended
 }

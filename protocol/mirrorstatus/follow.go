@@ -1,7 +1,7 @@
 package mirrorstatus
 
-// A mirror copies topics from a source cluster to this one. The reports in this file serve to make a topic that already exists
-// here a copy of the source's topic, as in a fail-back. Records that only this cluster has must be discarded for that.
+// The reports in this file serve to make a topic that already exists here a copy of the source's topic, as in a fail-back.
+// Records that only this cluster has must be discarded for that.
 
 // Candidates are the topics that exist in both clusters and are not yet copied by the mirror.
 // Topics that a mirror always skips are left out.

@@ -1,5 +1,5 @@
-// Package mirrorstatus has what brokers report about mirrors. A mirror copies topics from another cluster, its source. The package
-// is not a promised API, but brokers and commands of different releases exchange its values.
+// Package mirrorstatus has what brokers report about mirrors. Package mirror defines the words of mirrors. The package is not a
+// promised API, but brokers and commands of different releases exchange its values.
 package mirrorstatus
 
 // The names of the reports. A client asks for a report as a read-only setting in DescribeConfigs (see package configreport).
@@ -15,7 +15,7 @@ const (
 	RestorePrefix    = "gracchus.mirror.status.restore."    // Round: a new one, with only the fields about restored groups
 	ForksPrefix      = "gracchus.mirror.status.forks."      // []Fork: the replicas whose logs have diverged from the source
 	CandidatesPrefix = "gracchus.mirror.status.candidates." // Candidates: the topics in both clusters that are not copied yet
-	ACLsPrefix       = "gracchus.mirror.status.acls."       // ACLPreview: what the first copy of the ACLs would change
+	ACLsPrefix       = "gracchus.mirror.status.acls."       // ACLPreview: what copying the ACLs for the first time would change
 
 	// LeftoversName is a broker's report of the type Leftovers. Only brokers ask for it.
 	LeftoversName = "gracchus.mirror.status.leftovers"
@@ -24,7 +24,6 @@ const (
 // State is what a mirrored partition does, or why a topic is not copied.
 type State string
 
-// The states of partitions.
 const (
 	Starting  State = "starting"  // the leader has not compared the two logs yet
 	Following State = "following" // it copies the source
@@ -58,7 +57,7 @@ const (
 	Skipped  State = "skipped"  // it is a relay topic, or belongs to the brokers
 )
 
-// NeedsOperator reports whether the copy has stopped, and waiting will not help.
+// NeedsOperator reports whether copying has stopped, and waiting will not help.
 func (s State) NeedsOperator() bool {
 	switch s {
 	case Diverged, Stale, Overtaken, Damaged, Denied, SourceMissing, SourceReplaced, WrongCluster, Conflict:

@@ -1,6 +1,6 @@
 package mirrorstatus
 
-// Partition is a leader's report on a partition that a mirror copies from another cluster, the "source".
+// Partition is a leader's report on a partition of a copy.
 type Partition struct {
 	Partition   int32  `json:"partition"`
 	LeaderEpoch int32  `json:"leaderEpoch"`
@@ -24,7 +24,7 @@ type Partition struct {
 	Aborted         []Transaction `json:"aborted,omitempty"` // the transactions that this leader aborted when copying ended
 
 	// An operator can have a topic discard the records that the source lacks, so that it can follow again. The leaders then
-	// truncate each log at its "fork", the offset from which it differs from the source's.
+	// truncate each log at its fork.
 	HasFork     bool `json:"hasFork,omitempty"`     // such a discard is under way, and this partition is to be truncated at its fork
 	AwaitsEpoch bool `json:"awaitsEpoch,omitempty"` // that truncation waits for the next leader epoch
 

@@ -1,6 +1,6 @@
 package mirrorstatus
 
-// Probe is the result of a trial connection to all brokers of a source: the other cluster, from which a mirror is to copy topics.
+// Probe is the result of a trial connection to all brokers of a source.
 type Probe struct {
 	Error     string   `json:"error,omitempty"`
 	ClusterID string   `json:"clusterId"`

@@ -4,10 +4,6 @@ import (
 	"slices"
 )
 
-// A mirror copies topics, groups and ACLs from another cluster, the "source", to this one ("here"). A promoted topic has
-// stopped copying, and takes writes here. A drill is a promotion for a test, which is undone afterwards. A queue is a share
-// group. mirror.version is the cluster's feature level for mirrors.
-
 // Round is the result of one comparison of both clusters. Each broker compares the groups that it coordinates. The
 // controller also compares the topics and the ACLs.
 type Round struct {

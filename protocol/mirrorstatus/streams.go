@@ -1,7 +1,7 @@
 package mirrorstatus
 
-// A mirror copies topics from another cluster, the source. This file describes the topics of a Kafka Streams application at the
-// source, as the topology of its streams group names them, and whether they are copied.
+// This file describes the topics of a Kafka Streams application at the source, as the topology of its streams group names them,
+// and whether they are copied.
 
 // TopicRole says what a streams group uses a topic for.
 type TopicRole string

@@ -32,7 +32,7 @@ type Builder struct {
 func NewBuilder() *Builder {
 	b := &Builder{level: DefaultLevel}
 	h := Batch(b.header[:])
-	h[posMagic] = 2 // the format of record batches
+	h[posMagic] = 2
 	h.SetLeaderEpoch(NoLeaderEpoch)
 	b.SetProducer(NoProducerID, NoProducerEpoch, NoSequence)
 	b.Reset()
@@ -88,7 +88,6 @@ func (b *Builder) setAttribute(bits int16, on bool) *Builder {
 // Append adds a record at the next offset. Key, value and headers are copied;
 // nil means absent.
 func (b *Builder) Append(timestampMS int64, key, value []byte, headers ...Header) {
-	// b.beginRecord writes the part before the headers. It needs their size too, because a record begins with its total size.
 	end := b.beginRecord(timestampMS, key, value, wire.VarintSize(int64(len(headers)))+headersSize(headers))
 	b.records = wire.AppendVarint(b.records, int64(len(headers)))
 	for _, h := range headers {
@@ -148,7 +147,7 @@ func (b *Builder) beginRecord(timestampMS int64, key, value []byte, headersSize 
 	size := 1 + wire.VarintSize(delta) + wire.VarintSize(int64(b.count)) + nullableSize(key) + nullableSize(value) + headersSize
 	b.records = wire.AppendVarint(b.records, int64(size))
 	end := len(b.records) + size
-	b.records = append(slices.Grow(b.records, size), 0) // attributes
+	b.records = append(slices.Grow(b.records, size), 0)
 	b.records = wire.AppendVarint(b.records, delta)
 	b.records = wire.AppendVarint(b.records, int64(b.count))
 	b.records = appendNullable(b.records, key)
@@ -224,7 +223,6 @@ func (b *Builder) Take() (batch Batch, err error) {
 
 // finish completes the header of a batch.
 func (b *Builder) finish(out []byte) error {
-	// The length field does not count the first LogOverhead bytes: the base offset, and the field itself.
 	if int64(len(out)-LogOverhead) > math.MaxInt32 {
 		return fmt.Errorf("build a batch of %d bytes: %w", len(out), kerr.MessageTooLarge)
 	}

@@ -86,7 +86,6 @@ func Decompress(src []byte, codec Codec, limit int) ([]byte, error) {
 	buf := getScratch()
 	defer putScratch(buf)
 	var out []byte
-	// openPayload takes its part of the shared memory, and decompresses src. The payload is valid only during the callback.
 	err := openPayload(buf, src, codec, limit, func(payload []byte) error {
 		out = slices.Clone(payload)
 		return nil
@@ -105,7 +104,7 @@ func decompress(dst, src []byte, codec Codec, limit int) ([]byte, error) {
 		dst, err = decompressSnappy(dst[:0], src, limit, strictsnappy.Decode)
 	case lenientSnappy:
 		// This is for batches that are in a log already. It also accepts S2, an extension of Snappy that clients may refuse.
-		codec = Snappy // for the error
+		codec = Snappy
 		dst, err = decompressSnappy(dst[:0], src, limit, snappy.Decode)
 	case LZ4:
 		dst, err = decompressLZ4(dst[:0], src, limit)

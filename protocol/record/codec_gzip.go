@@ -82,7 +82,7 @@ func decompressGzip(dst, src []byte, limit int) ([]byte, error) {
 		r.src.Reset(nil)
 		gzipReaders.Put(r)
 	}()
-	restart := func() (io.Reader, error) { // readBounded reads a large output twice: first only to learn its size
+	restart := func() (io.Reader, error) {
 		r.src.Reset(src)
 		err := r.gz.Reset(&r.src)
 		return &r.gz, err

@@ -8,8 +8,7 @@ import (
 	"math/bits"
 )
 
-// This file compresses and decompresses messages of formats 0 and 1. A wrapper is a message whose
-// value holds other messages, compressed.
+// This file compresses and decompresses messages of formats 0 and 1.
 
 // lz4Format0 is LZ4 in messages of format 0, where the header checksum of the frame is wrong. LZ4 computes it over the header
 // without the frame's magic number, but Kafka included the magic number. That bug became part of the format (KAFKA-3160).
@@ -78,7 +77,6 @@ func decompressLZ4Format0(dst, src []byte, limit int) ([]byte, error) {
 		r.lz4.Reset(&r.src) // replaces the MultiReader below, so that the pool does not keep src alive
 		putLZ4Reader(r)
 	}()
-	// The decompressor reads the corrected header, and then the rest of src. readBounded may read twice, and calls restart each time.
 	restart := func() (io.Reader, error) {
 		r.lz4.Reset(io.MultiReader(bytes.NewReader(header[:n]), bytes.NewReader(src[n:])))
 		return r.lz4, nil

@@ -77,7 +77,7 @@ func decompressSnappy(dst, src []byte, limit int, decode snappyDecoder) ([]byte,
 
 // nextSnappyBlock splits off the first block, which follows its size.
 func nextSnappyBlock(src []byte) (block, rest []byte, err error) {
-	block, rest, ok := sized(src) // block is nil if the size is negative
+	block, rest, ok := sized(src)
 	if !ok || block == nil {
 		return nil, nil, errSnappyFrame
 	}

@@ -49,7 +49,7 @@ func decompressZstd(dst, src []byte, limit int) ([]byte, error) {
 		}
 	}
 	defer zstdDecoders.Put(dec)
-	size := firstGuess(len(src), limit) // from a typical compression ratio
+	size := firstGuess(len(src), limit)
 	var header zstd.Header
 	headerErr := header.Decode(src)
 	if headerErr == nil && header.HasFCS { // the frame declares its content size

@@ -16,9 +16,8 @@ type Outline struct {
 	HasValue bool   // false for a tombstone
 }
 
-// Compactor reads entries one by one and removes records from them. Entries are batches, or
-// messages of formats 0 and 1. It reuses its buffers. The zero value is ready for use. It is not
-// safe for concurrent use.
+// Compactor reads entries one by one and removes records from them. It reuses its buffers. The zero value is ready for use. It
+// is not safe for concurrent use.
 type Compactor struct {
 	payload []byte // the decompressed records of a batch
 	kept    []byte // the records that stay, uncompressed
@@ -64,8 +63,7 @@ func (c *Compactor) open(b Batch, limit int, use func(payload []byte) error) err
 	return nil
 }
 
-// Horizon tells Retain about the delete horizon: the time from which compaction may drop the
-// tombstones or the marker of a batch (KIP-534). A batch that already has a horizon keeps it.
+// Horizon tells Retain about the delete horizon. A batch that already has a horizon keeps it.
 type Horizon struct {
 	MS     int64 // ms since 1970, for a batch that needs a horizon and has none
 	Marker bool  // the batch is a transaction marker that needs a horizon; Retain detects tombstones itself

@@ -9,10 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// This file removes records from a batch of format 2: filter selects the records, and appendFiltered writes the new batch. Its
-// "delete horizon" is the time from which compaction may drop its tombstones or its marker (KIP-534).
+// This file removes records from a batch of format 2: filter selects the records, and appendFiltered writes the new batch.
 
-// filterResult is the result of filter.
 type filterResult struct {
 	bytes        []byte // the records that stay
 	count        int32

@@ -7,7 +7,7 @@ import (
 )
 
 // This file compacts messages of the formats 0 and 1. An uncompressed message is a single record, so it stays whole or not at all.
-// A compressed message is a "wrapper" around inner messages, which are its records. limit bounds its decompressed size.
+// The argument limit bounds the decompressed size of a wrapper.
 
 func (c *Compactor) messageOutlines(m Message, limit int, visit func(Outline) bool) error {
 	err := m.open(&c.payload, limit, func(w *messageWalker) error {
@@ -71,7 +71,7 @@ func filterMessages(in *messageWalker, w *messageWriter, keep func(Outline) bool
 			continue
 		}
 		kept.Records++
-		if w.codec != None { // an uncompressed message needs no wrapper
+		if w.codec != None {
 			w.add(r.Offset, r.Timestamp, r.Key, r.Value)
 		}
 	}

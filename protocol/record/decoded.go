@@ -9,8 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Decoded has the uncompressed records of an entry, and finds them by offset. An entry is a batch, or a
-// message of format 0 or 1. After Decode, it is safe for concurrent use.
+// Decoded has the uncompressed records of an entry, and finds them by offset. After Decode, it is safe for concurrent use.
 type Decoded struct {
 	header  [HeaderSize]byte // only set for a batch
 	isBatch bool

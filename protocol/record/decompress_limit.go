@@ -14,8 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
-// This file limits the memory and the processors that decompression uses. A payload is the records
-// of a batch, and it is open while it is held decompressed.
+// This file limits the memory and the processors that decompression uses.
 //
 // A batch can decompress to a hundred times its size. Many clients together could fill the memory
 // with such batches, so all large payloads share one limit. Recompression and conversion run while their payload is

@@ -6,9 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// The formats 0 and 1, from before Kafka 0.11, have no batches. Each record is a "message" of its own. Compressed messages are
-// stored together in the value of one outer message, the "wrapper".
-
 // DownConvert converts an entry of a log for old consumers, and appends it to dst. entry is a batch of format 2, or a message
 // of an older format. magic is the wanted format, 0 or 1. Headers and control batches are left out, because these formats do not
 // have them. Format 0 has no timestamps either. An entry that already has the wanted format, or an older one, is copied.
@@ -70,7 +67,7 @@ func downConvertMessage(dst []byte, m Message, magic int8, from int64, maxDecomp
 		return append(dst, m...), nil
 	}
 	w := messageWriter{dst: dst, magic: magic, codec: m.Codec(), timestamps: m.TimestampType()}
-	var scratch []byte // for the decompressed messages
+	var scratch []byte
 	err := m.open(&scratch, maxDecompressed, func(in *messageWalker) error {
 		for {
 			r, more, err := in.next()

@@ -16,9 +16,7 @@ import (
 //	offset i64 · size i32 · crc u32 · magic i8 · attributes i8 · timestamp i64 (format 1)
 //	key and value, each with its length as an i32 before it, −1 for null
 //
-// If the attributes name a codec, the value holds more messages, compressed. Such a message is
-// called a wrapper, and its offset is that of the last message inside. Wrappers cannot be nested.
-// Messages in a row are called a message set.
+// If the attributes name a codec, the message is a wrapper. Wrappers cannot be nested.
 //
 // The accessors check no lengths. The functions Next and nextMessage guarantee that a message
 // from them has the bytes that the accessors read.

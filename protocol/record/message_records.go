@@ -8,8 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// This file reads the records of a message of format 0 or 1. An uncompressed message is one record. A compressed message is a
-// "wrapper": its value is a compressed set of further messages, and its offset is that of the last one.
+// This file reads the records of a message of format 0 or 1.
 
 // MessageRecord is one record of a message. Key and Value are nil if absent. They point into the
 // message or its decompressed value.
@@ -61,7 +60,7 @@ type messageWalker struct {
 // decompressed to at most limit bytes, into buf if the result is small. Like Kafka, open ignores a message
 // that is cut off at the end of a wrapper, and refuses a wrapper without a whole message.
 func (m Message) open(buf *[]byte, limit int, use func(*messageWalker) error) error {
-	codec := m.payloadCodec() // m.Codec(), except that LZ4 in format 0 has a codec of its own
+	codec := m.payloadCodec()
 	if codec == None {
 		return use(&messageWalker{rest: m})
 	}
@@ -93,7 +92,7 @@ func (m Message) inside(set []byte) (messageWalker, error) {
 		return messageWalker{}, fmt.Errorf("compressed message without messages inside: %w", kerr.InvalidRecord)
 	}
 	w := messageWalker{wrapper: m, rest: whole}
-	// Inside a wrapper of format 1, offsets are relative: a wrapper with offset 102 and messages 0, 1, 2 has the records 100, 101,
+	// Inside a wrapper of format 1, offsets are relative: a wrapper with offset 102 and messages 0, 1, 2 has the records 100 to
 	// 102. So a wrapper's offset must not be below that of its last message.
 	//
 	// Like Kafka, this checks nothing more, because producers send odd offsets: pykafka sets all of them to -1. Some versions of

@@ -8,8 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// messageWriter appends records to dst as messages of format 0 or 1. If there is a codec, it compresses all messages into the value
-// of one outer message, the "wrapper". Call add for each record, and then finish.
+// messageWriter appends records to dst as messages of format 0 or 1. If there is a codec, it compresses all messages into a
+// wrapper. Call add for each record, and then finish.
 type messageWriter struct {
 	dst        []byte
 	magic      int8
@@ -65,7 +65,6 @@ func (w *messageWriter) attributes(c Codec) byte {
 func appendMessage(dst []byte, magic int8, attributes byte, offset, timestamp int64, key, value []byte) []byte {
 	const lengthBytes = 4 // before the key, and before the value
 	start := len(dst)
-	// The size does not count the fields offset and size, which take LogOverhead bytes.
 	size := messageHeader(magic) - LogOverhead + lengthBytes + len(key) + lengthBytes + len(value)
 	dst = wire.AppendInt64(dst, offset)
 	dst = wire.AppendInt32(dst, int32(size))

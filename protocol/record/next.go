@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// A log consists of "entries": record batches (format 2), or messages of the old formats 0 and 1. Each entry begins with an offset
-// and a length, which together take LogOverhead bytes. Its "magic" byte has the format, and is at the same position in all formats.
+// Each entry begins with an offset and a length, which together take LogOverhead bytes. Its "magic" byte has the format, and is at
+// the same position in all formats.
 
 // minLegacySize is the smallest valid length of a message of format 0, and so of any entry.
 const minLegacySize = 14

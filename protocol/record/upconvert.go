@@ -7,10 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Old producers send a message set: a sequence of entries. An entry is a message of format (magic) 0 or 1, and holds one
-// record. A compressed message is a "wrapper": its value is another message set. Format 2 is the current batch. The type
-// Batch stands here for an entry of any format, because all formats begin with an offset and a length, and have their magic
-// at the same position.
+// This file converts the message sets of old producers. The type Batch stands here for an entry of any format, because all
+// formats begin with an offset and a length, and have their magic at the same position.
 
 // checkSet checks the message set of a Produce request of version 0 to 2, and converts it into one
 // batch. As in Kafka 3, the log therefore gets only batches of the current format. Such a request is also
@@ -96,7 +94,7 @@ func (r *LeaderRules) checkEntry(b Batch) (Codec, error) {
 // convertSet builds a batch from the records of a message set. magic is the format that all entries
 // must have, and codec is the codec of the set.
 func (r *LeaderRules) convertSet(set []byte, magic int8, codec Codec) (Batch, error) {
-	if r.TargetCodec != CompressionProducer { // the topic's compression.type overrides the producer's codec
+	if r.TargetCodec != CompressionProducer {
 		codec = r.TargetCodec
 	}
 	builder := NewBuilder().SetCodec(codec, r.TargetLevel)
@@ -115,7 +113,7 @@ func (r *LeaderRules) convertSet(set []byte, magic int8, codec Codec) (Batch, er
 			return nil, fmt.Errorf("message format %d in a set that begins with format %d: %w", b.Magic(), magic, kerr.InvalidRecord)
 		}
 		m := Message(b)
-		if m.Codec() != None { // a wrapper is the only entry of its set
+		if m.Codec() != None {
 			return r.convertWrapper(builder, m)
 		}
 		err = r.openMessage(m, func(w *messageWalker) error { return r.convertRecords(builder, m, w) })
@@ -150,7 +148,6 @@ func (r *LeaderRules) finishBatch(builder *Builder) (Batch, error) {
 	return built, r.checkSize(built)
 }
 
-// openMessage gives its callback a walker over the one record of a message, or over the records inside of a wrapper.
 func (r *LeaderRules) openMessage(m Message, use func(*messageWalker) error) error {
 	buf := getScratch()
 	defer putScratch(buf)
@@ -188,7 +185,6 @@ func (r *LeaderRules) convertRecords(to *Builder, m Message, w *messageWalker) e
 				return err
 			}
 		}
-		// Check the key and the timestamp. A valid record adds nothing to errs.
 		r.addRecordError(&errs, i, rec.Key, rec.Timestamp, rec.Offset, m.TimestampType())
 		if rec.Timestamp < NoTimestamp { // −1 is the only negative value that is allowed
 			return fmt.Errorf("timestamp %d: %w", rec.Timestamp, kerr.InvalidTimestamp)

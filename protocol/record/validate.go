@@ -15,7 +15,7 @@ type Origin int8
 const (
 	Client      Origin = iota // a Produce request
 	Coordinator               // a coordinator of this broker: offsets, transaction states, markers
-	Replication               // a follower that copies its leader, or recovery
+	Replication               // a follower that replicates, or recovery
 )
 
 // CompressionProducer is the value of LeaderRules.TargetCodec that keeps the producer's codec.
@@ -85,7 +85,7 @@ func ValidateForLeader(records []byte, r LeaderRules) (b Batch, logAppendTimeMS 
 	if err != nil {
 		return nil, NoTimestamp, err
 	}
-	if b == nil { // a message set without a whole message
+	if b == nil {
 		return nil, NoTimestamp, nil
 	}
 	if len(b) > int(r.SegmentBytes) {

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// This file is the last step of ValidateForLeader, after the checks of the header. It decides whether the batch's payload (its
-// records) must be read, and whether the batch must be built anew. LeaderRules has the topic's settings.
+// This file is the last step of ValidateForLeader, after the checks of the header. It decides whether the batch's payload must
+// be read, and whether the batch must be built anew.
 
 // checkRecords checks the records if necessary. It returns b with its maximum timestamp set, or a new batch if the codec or the
 // offsets of the records must change.

@@ -10,7 +10,6 @@ import (
 )
 
 // This file checks the key, the timestamp and the size of each record in a batch against the topic's settings (LeaderRules).
-// A payload is the uncompressed records of a batch.
 
 // scanRecords reads the records, and returns an error if some are invalid. A fast first pass only collects statistics. The
 // records are checked one by one only if the statistics show that one of them may be invalid.

@@ -1,17 +1,12 @@
-// Package relaystatus describes what the leader of a relay partition reports about it. It is not a
-// promised API.
+// Package relaystatus describes what the leader of a relay partition reports about it. It is not a promised API. Package relay
+// defines the words of relays.
 //
-// The brokers copy each record of a relay topic to other topics, its targets. A record may have to wait first:
-//   - A timer is a record that is passed on at a later time.
-//   - A half message is a record that is passed on only after a decision: its producer commits it or rolls it back.
-//     If no decision comes, the leader asks for one with a record that is called a check.
+// If no decision on a half message comes, the leader asks for one with a record that is called a check. The records to forward
+// to one target partition wait in a queue. A record that cannot be forwarded goes to the "failed topic", which the settings of
+// the relay topic name.
 //
-// The copies for one target partition wait in a queue. A copy that cannot be delivered goes to the "failed topic", which the
-// settings of the relay topic name.
-//
-// Clients get the report with DescribeConfigs: a broker returns the read-only setting [ConfigName]
-// of a relay topic only to a request that names it. Its value is a JSON array of [Partition], with
-// the partitions that this broker leads.
+// The report [ConfigName] of a relay topic (see package configreport) is a JSON array of [Partition], with the partitions that
+// this broker leads.
 package relaystatus
 
 // ConfigName is the name under which DescribeConfigs returns the report.
@@ -38,8 +33,8 @@ type Partition struct {
 	Error     string `json:"error,omitempty"` // why the partition is paused
 
 	Undecided int64 `json:"undecided"` // half messages without a decision
-	Waiting   int64 `json:"waiting"`   // timers that are not due, or not yet passed on
-	Ready     int64 `json:"ready"`     // records whose copies are not all written yet
+	Waiting   int64 `json:"waiting"`   // timers that are not due, or not yet forwarded
+	Ready     int64 `json:"ready"`     // records that are not forwarded to all their targets yet
 	Unread    int64 `json:"unread"`    // records that the leader has not read, for example behind an open transaction
 	// WithoutID is the number of waiting timers that have no id, so that nobody can cancel them.
 	WithoutID int64 `json:"withoutId,omitempty"`
@@ -48,8 +43,8 @@ type Partition struct {
 	Unanswered int64 `json:"unanswered"`
 	// OverdueMS is how long the most overdue timer, check or blocked queue has waited.
 	OverdueMS int64 `json:"overdueMs"`
-	// Failed counts the copies that went to the failed topic since this broker began to lead. The key is the reason, as in
-	// the copy's header relay.error.
+	// Failed counts the records that went to the failed topic since this broker began to lead. The key is the reason, as in
+	// their header relay.error.
 	Failed map[string]int64 `json:"failed,omitempty"`
 	// Duplicates counts the records that were dropped since this broker began to lead, because their header relay.dedup.id
 	// repeated that of an earlier record.
@@ -67,10 +62,10 @@ type Partition struct {
 // MaxListed limits the lists of a Partition.
 const MaxListed = 20
 
-// Pending returns the number of records that are not passed on completely.
+// Pending returns the number of records that are not forwarded completely.
 func (p *Partition) Pending() int64 { return p.Undecided + p.Waiting + p.Ready + p.Unread }
 
-// Blocked is a queue of copies that its target partition does not take.
+// Blocked is a queue of records to forward that its target partition does not take.
 type Blocked struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"` // −1 if the topic's partitions are not known

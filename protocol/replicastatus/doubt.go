@@ -1,5 +1,6 @@
-// Package replicastatus has what brokers report about replicas that may have lost records, and about the partitions that
-// wait because of them. docs/design/elections.md has the rules. It also has the report on replicas that are still to be deleted.
+// Package replicastatus has what brokers report about replicas that may have lost records, and about the partitions that wait
+// because of them. docs/design/elections.md has the rules. Packages cluster/election and storage define the words of losses and
+// of damage. This package also has the report on replicas that are still to be deleted.
 package replicastatus
 
 // Doubt says why a replica's log may lack records that the replica has acknowledged. A higher value is a stronger doubt.

@@ -51,7 +51,7 @@ const (
 	LostRecords LossKind = ""
 	// LostTransactionPart means that a transaction has lost records or its outcome, so it may not be atomic.
 	LostTransactionPart LossKind = "transaction"
-	// LostRelayCopies means that a target lacks copies which its relay topic cannot make again.
+	// LostRelayCopies means that a target lacks records which its relay topic cannot forward again.
 	LostRelayCopies LossKind = "relay-copies"
 	// LostOther stands for reports whose details are gone. Detail says why.
 	LostOther LossKind = "other"

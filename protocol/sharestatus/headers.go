@@ -1,7 +1,6 @@
 package sharestatus
 
-// HeaderPrefix begins the names of the headers that a broker adds to a dead letter. A dead letter is the record that a broker
-// writes to a share group's dead letter topic, when the group gives up on an original record.
+// HeaderPrefix begins the names of the headers that a broker adds to a dead letter.
 const HeaderPrefix = "__dlq.errors."
 
 // The headers of a dead letter. All values are text. Topic, partition and offset are those of the original record.

@@ -8,15 +8,13 @@ import (
 	"strings"
 )
 
-// A job is a record that a share group has not finished. Kafka's protocol has no request that lists jobs, so a client asks for
-// them with DescribeConfigs. It encodes a [JobsQuery] as the name of a setting of the group, and gets a report, [Jobs], as
-// that setting's value in JSON.
+// Kafka's protocol has no request that lists jobs, so a client asks for them with DescribeConfigs. It encodes a [JobsQuery] as
+// the name of a setting of the group, and gets a report, [Jobs], as that setting's value in JSON.
 
 // JobsPrefix begins the name of that setting. The request must have version 4 or later, because earlier versions limit a value
 // to 32 KiB. It must ask for nothing else, so that one request cannot multiply the broker's work.
 const JobsPrefix = "gracchus.share.jobs."
 
-// The limits of one report.
 const (
 	MaxJobs         = 1000
 	MaxBlockingKeys = 10
@@ -25,7 +23,6 @@ const (
 // JobState is the state of a job.
 type JobState string
 
-// The states of jobs.
 const (
 	JobReady          JobState = Ready             // a member can get it
 	JobUnacknowledged JobState = Unacknowledged    // a member has it

@@ -1,10 +1,8 @@
-// Package sharestatus describes what the leader of a partition reports about a share group. Other projects cannot rely on
-// its API. A share group is also called a queue, and its members workers. When the group gives up on a record, the broker can
-// write a message about it to a separate topic. That message is a dead letter.
+// Package sharestatus describes what the leader of a partition reports about a share group. Other projects cannot rely on its
+// API. Package share defines the words of queues.
 //
-// Clients get the report with DescribeConfigs: a broker returns the read-only setting [ConfigName] of a
-// GROUP resource only to a request that names it. Its value is a JSON array of [Partition], with the
-// partitions that this broker leads.
+// The report [ConfigName] of a GROUP resource (see package configreport) is a JSON array of [Partition], with the partitions
+// that this broker leads.
 //
 // A leader loads a partition's state at the group's first fetch at the latest. Until then the report
 // does not have the partition, and a client should count the partition's whole lag as Ready.

@@ -1,8 +1,8 @@
-// Package tierstatus describes what the leader of a tiered partition reports about copying its segments to the remote store.
-// The format may change between releases.
+// Package tierstatus describes what the leader of a tiered partition reports about the uploads of its segments. The format may
+// change between releases. Package tiering defines the words.
 //
-// Clients get the report with DescribeConfigs: a broker returns the read-only setting [ConfigName] of a tiered topic
-// only to a request that names it. Its value is a JSON array of [Partition], with the partitions that this broker leads.
+// The report [ConfigName] of a tiered topic (see package configreport) is a JSON array of [Partition], with the partitions that
+// this broker leads.
 package tierstatus
 
 // ConfigName is the name under which DescribeConfigs returns the report.
@@ -24,11 +24,12 @@ type Partition struct {
 	RemoteBytes    int64 `json:"remoteBytes"` // the size of the segments, before any compression for the store
 	RemoteSegments int64 `json:"remoteSegments"`
 
-	// The fields Behind* describe the segments that are rolled, but not copied yet.
+	// The fields Behind* describe the segments that are rolled, but not uploaded yet.
 	BehindBytes    int64 `json:"behindBytes"`
 	BehindSegments int64 `json:"behindSegments"`
 	BehindSinceMS  int64 `json:"behindSinceMs,omitempty"` // when the oldest of them was last written
-	// Unstable means that the oldest of them cannot be copied yet, because it has an open transaction or unreplicated records.
+	// Unstable means that the oldest of them cannot be uploaded yet, because it has an open transaction or unreplicated
+	// records.
 	Unstable bool `json:"unstable,omitempty"`
 
 	Failures []Failure `json:"failures,omitempty"` // at most one for each operation
@@ -45,7 +46,7 @@ type Failure struct {
 // The values of Failure.Operation.
 const (
 	Load   = "load"   // reading the list of remote segments
-	Copy   = "copy"   // copying a segment to the store
+	Copy   = "copy"   // uploading a segment
 	Read   = "read"   // reading records from the store
 	Delete = "delete" // deleting segments in the store
 	// Continue is what a leader without a local log does: it looks for the end of the remote

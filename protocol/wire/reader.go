@@ -115,7 +115,7 @@ func (r *Reader) UUID() (id [16]byte) {
 // Uvarint reads an unsigned varint of at most 32 bits.
 func (r *Reader) Uvarint() int {
 	v, n := uvarint(r.rest)
-	if n == 0 { // the varint is incomplete or too long
+	if n == 0 {
 		r.fail(1)
 		return 0
 	}
@@ -126,7 +126,7 @@ func (r *Reader) Uvarint() int {
 // length reads the length of bytes or of an array. −1 is null.
 func (r *Reader) length() int {
 	if r.flexible {
-		return r.Uvarint() - 1 // the wire has the length plus one, so that 0 can mean null
+		return r.Uvarint() - 1
 	}
 	return int(r.Int32())
 }

@@ -11,7 +11,7 @@ import "encoding/binary"
 //
 // Nearly all numbers in a batch take one or two bytes, so these have a path of their own.
 func Varint(b []byte, p int) (v int32, end int) {
-	if p+1 < len(b) { // two bytes can be read
+	if p+1 < len(b) {
 		u := uint32(b[p])
 		if u < 0x80 {
 			return Unzigzag(u), p + 1

@@ -58,6 +58,7 @@ type Monitor struct {
 // New returns the monitor of a broker that does not run.
 func New() *Monitor { return &Monitor{failed: make(chan error, 1)} }
 
+// State returns the current state.
 func (m *Monitor) State() State { return State(m.state.Load()) }
 
 // Enter records the state of the broker. phase names the part of the broker that is starting or stopping now.

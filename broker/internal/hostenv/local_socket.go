@@ -52,6 +52,7 @@ func listenPrivate(path string) (*net.UnixListener, error) {
 	return l.(*net.UnixListener), nil
 }
 
+// DialLocal connects to a socket at a path.
 func DialLocal(ctx context.Context, path string) (net.Conn, error) {
 	short, done, err := shortPath(path)
 	if err != nil {

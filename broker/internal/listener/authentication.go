@@ -38,6 +38,7 @@ type Credentials struct {
 	Token func(m scram.Mechanism, id string) (scram.Token, bool) // finds a delegation token
 }
 
+// NewAuthentication returns an Authentication that knows no listener yet.
 func NewAuthentication(env hostenv.Env) *Authentication {
 	return &Authentication{env: env, replays: kerberos.NewReplayCache(), ownTokens: map[string]*oauth.Source{}}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 )
 
+// Config is what a Set needs.
 type Config struct {
 	Settings       *config.Settings
 	Env            hostenv.Env
@@ -76,6 +77,7 @@ type Set struct {
 	endpoints []config.Listener // the advertised endpoints
 }
 
+// NewSet returns a set without listeners.
 func NewSet(cfg Config) *Set { return &Set{deps: cfg, changeToken: make(chan struct{}, 1)} }
 
 // Bind opens the sockets of all configured listeners. After an error, none is open.

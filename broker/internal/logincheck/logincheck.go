@@ -33,6 +33,7 @@ const (
 	maxAttempts  = 8               // how many attempts run at a time
 )
 
+// Config has what a Checker needs.
 type Config struct {
 	BrokerID   int32
 	Settings   *config.Broker

@@ -11,6 +11,7 @@ import "math"
 // defaultHeapBytes stands in for a heap without a known limit.
 const defaultHeapBytes = 1 << 30
 
+// Host has the resources that a broker may use.
 type Host struct {
 	HeapBytes int64 // the limit of the heap
 	Cores     int   // those that the budgets follow

@@ -34,6 +34,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
+// Config has the parts of a broker that exist before its replicas.
 type Config struct {
 	BrokerID  int32
 	ClusterID string

@@ -18,6 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
+// Config is what a Connection needs.
 type Config struct {
 	Settings config.ZooKeeper
 	JAASFile string         // the file with the credentials for ZooKeeper, for error messages
