@@ -32,9 +32,6 @@ type appenderConfig struct {
 // one batch at a time, and waits until that batch is acknowledged or times out. Writes that are queued
 // meanwhile share the next batch if they have the same transaction and the same acks. The batch is synced if one of them asks for it.
 //
-// Each write comes from an entry, which holds the state machine of one key, such as a group. The entry
-// gets the result of its write.
-//
 // The appender has no permanent goroutine. One call of the method run appends one batch. A write that finds the appender idle
 // causes such a call (see enqueue). When a batch ends and more writes are queued, finish causes the next call.
 //

@@ -11,8 +11,6 @@ import (
 // all groups. The reader calls Runtime.TakeChanges, and then reads only the keys that have changed
 // since its last call.
 //
-// The Runtime has an Entry for each key, such as a group id. The entry holds the key's state machine, of
-// type M, whose actions have the type A. An entry dies when its key no longer exists, or has moved to another broker.
 // Config.ReportRevision returns a number that changes whenever a state machine changes in a way that the report shows.
 
 // changeSet collects the entries that have changed since the reader last read them. Safe for

@@ -17,7 +17,7 @@ import (
 // View. A Client is safe for concurrent use.
 type Client struct {
 	Topic   string        // the coordinator's internal topic
-	View    *cluster.View // this broker's copy of the cluster's metadata
+	View    *cluster.View // this broker's view of the cluster's metadata
 	Sender  peer.Sender   // sends requests to brokers
 	Purpose peer.Purpose  // selects the connection to a broker
 	Timeout time.Duration // of one request

@@ -10,7 +10,10 @@
 // counter_test.go has a small but complete coordinator as an example.
 //
 // A step is one call of a state machine, under its key's lock. It does no I/O, but adds writes and actions, such as responses,
-// to its [Effects] (fx). The runtime carries them out afterwards. [Config] has optional parts that not every coordinator needs:
+// to its [Effects] (fx). The runtime carries them out afterwards. The type parameter M is the state machine, and A an action.
+// A state machine is "dead" when its key no longer exists, or has moved to another broker.
+//
+// [Config] has optional parts that not every coordinator needs:
 //
 //   - Index finds keys by labels. A label is a string that describes a key, such as a topic that a group reads.
 //   - Scans run a step at an interval, on all keys or on those with a label, to expire things.

@@ -7,11 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Entry is one key of a coordinator, such as a group id, and its state machine of type M. The state machine is "dead" when the
-// key no longer exists.
+// Entry is one key of a coordinator, with its state machine.
 //
-// A step handles one event, and does no I/O. It leaves "effects" in fx: writes to the log, and actions of type A, such as
-// responses. End carries them out. The entry's mutex is held from Begin to End:
+// End carries out the effects of a step. The entry's mutex is held from Begin to End:
 //
 //	var fx coordinator.Effects[A]
 //	m, now := e.Begin()
@@ -27,7 +25,6 @@ type Entry[M StateMachine[A], A any] struct {
 	timer   *time.Timer
 	timerAt time.Time // when the timer fires; zero if it is not set
 
-	// The partition has an index that finds entries by "labels", such as the topics of a group.
 	labelRevision uint64                    // the revision of the labels from which e.links was built
 	links         []labelLink[*Entry[M, A]] // the entry's links in that index; the index's mutex guards their content
 
@@ -46,7 +43,7 @@ func (e *Entry[M, A]) Unlock() { e.mu.Unlock() }
 // Begin begins a step. It returns the state machine and the time.
 func (e *Entry[M, A]) Begin() (M, time.Time) {
 	e.mu.Lock()
-	e.machine.SetRoom(e.Partition.runtime.limit.room()) // by how much the state may grow in this step
+	e.machine.SetRoom(e.Partition.runtime.limit.room())
 	return e.machine, time.Now()
 }
 
@@ -66,8 +63,7 @@ func (e *Entry[M, A]) end(fx *Effects[A], inCallback bool) {
 	dead := e.machine.Dead()
 	e.charge(dead)
 	e.setTimer(dead)
-	e.relabel(dead) // updates the index of labels
-	// Record the key for Runtime.TakeChanges, whose caller keeps a report up to date, such as the offsets of all groups.
+	e.relabel(dead)
 	if dead {
 		e.noteDeath()
 	} else {
@@ -140,7 +136,6 @@ func (e *Entry[M, A]) setTimer(dead bool) {
 	}
 }
 
-// tick takes the step for a timer that has fired.
 func (e *Entry[M, A]) tick() {
 	var fx Effects[A]
 	m, now := e.Begin()

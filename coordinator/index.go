@@ -5,10 +5,6 @@ import (
 	"sync"
 )
 
-// The Runtime of a coordinator keeps a state machine of type M for each key, such as a group id. An Entry holds the state
-// machine of one key, and belongs to the Partition of the coordinator's topic that stores the key. A step is one call of a
-// state machine. After each step, the method relabel updates the entry's labels in its partition's labelIndex.
-
 // Index lets the runtime find keys by labels, such as the topics that a group reads. Work that
 // concerns only a few keys then need not visit the others.
 type Index[M any] struct {

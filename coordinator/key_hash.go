@@ -8,8 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// The hash of a key, such as a group id, chooses the partition of the coordinator's topic that stores it.
-
 // PartitionFor returns the number of the partition that a key belongs to. Errors are those
 // of Config.PartitionCount, and kerr.CoordinatorNotAvailable if the topic does not exist.
 func (r *Runtime[M, A]) PartitionFor(ctx context.Context, key string) (int32, error) {

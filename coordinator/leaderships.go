@@ -9,8 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A Runtime coordinates keys, such as group ids, whose state is stored in an internal topic. It is responsible for the keys of
-// those partitions of the topic that this broker leads. This file begins and ends these leaderships.
+// This file begins and ends the leaderships of the topic's partitions.
 
 // RoleChange is a change of this broker's role in a partition: it becomes the leader, or stops being it.
 type RoleChange struct {
@@ -27,8 +26,7 @@ func (r *Runtime[M, A]) RoleChanged(e RoleChange) {
 		return
 	}
 	if ended := r.changeRole(e); ended != nil {
-		n := ended.resign() // fails the waiting requests, and returns the number of keys
-		// r.cfg.Keys is what log messages call the keys, such as "groups".
+		n := ended.resign()
 		message := fmt.Sprintf("no longer coordinates the %s of a partition", r.cfg.Keys)
 		r.logger.Log(context.Background(), levelOf(n), message, "partition", ended.Number, "epoch", e.Epoch, r.cfg.Keys, n)
 	}

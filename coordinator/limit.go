@@ -8,10 +8,9 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 )
 
-// limit bounds the memory and the number of waiting requests of a coordinator. The coordinator has a state for each key, such as a
-// group or a transactional id, and the limit applies to all states together. At the limit, the coordinator refuses requests that
-// would make a state grow. Two things may exceed the limit: requests that are already being handled, and states that are loaded
-// from the log, which must be served in any case. Safe for concurrent use.
+// limit bounds the memory and the number of waiting requests of all keys together. At the limit, the coordinator refuses requests
+// that would make a state grow. Two things may exceed the limit: requests that are already being handled, and states that are
+// loaded from the log, which must be served in any case. Safe for concurrent use.
 type limit struct {
 	property  string // the name of the setting for the limit of bytes
 	keys      string // the keys' name in log lines, such as "transactional ids"

@@ -8,10 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 )
 
-// A coordinator keeps its state in a topic, such as __consumer_offsets. In memory it has one state machine (of type M) for each
-// key, such as a group. When this broker becomes the leader of a partition of that topic, the Runtime "loads" the partition: it
-// reads the log, and builds the state machines from the records.
-
 // loadRetry is the wait after a load has failed.
 var loadRetry = backoff.Policy{First: time.Second, Max: 30 * time.Second}
 
@@ -35,7 +31,6 @@ func (r *Runtime[M, A]) load(p *Partition[M, A]) {
 		if p.Resigned() { // the leadership has ended, so the partition is no longer needed
 			return
 		}
-		// cfg.Keys is the word for the keys in messages, such as "groups".
 		logger.Error(fmt.Sprintf("cannot load a partition of %s; its %s have to wait", r.cfg.Topic, r.cfg.Keys), "err", err, "retry", wait)
 		if async.Sleep(p.ctx, wait) != nil {
 			return
@@ -77,7 +72,7 @@ func (r *Runtime[M, A]) tryLoad(p *Partition[M, A]) error {
 		}
 	}
 	p.hasGap.Store(replay.HasGap)
-	p.appender.loaded(end) // tells the partition's writer where the log ends
+	p.appender.loaded(end)
 	machines := replay.Loader.Finish(time.Now())
 	n := len(machines)
 	if serving := p.serve(machines); !serving {
@@ -85,7 +80,7 @@ func (r *Runtime[M, A]) tryLoad(p *Partition[M, A]) error {
 	}
 	took := time.Since(began)
 	r.loaded.Add(1)
-	level := levelOf(n) // DEBUG for an empty partition
+	level := levelOf(n)
 	r.logger.Log(p.ctx, level, fmt.Sprintf("coordinates the %s of a partition", r.cfg.Keys),
 		"partition", p.Number, "epoch", p.Epoch, r.cfg.Keys, n, "took", took)
 	if replay.Skipped > 0 {

@@ -5,9 +5,7 @@ import (
 	"time"
 )
 
-// A coordinator keeps one state (of type M) for each key in memory, and writes its changes to a topic.
-// A new leader of a partition loads the states from these records. Usually compaction keeps that topic
-// small. This file deletes old records instead, by raising the log start offset.
+// Usually compaction keeps a coordinator's topic small. This file deletes old records instead, by raising the log start offset.
 
 // LogStart makes the Runtime delete the records that no state needs any more. It is for a topic
 // that cannot be compacted, because one state consists of several records with the same key.

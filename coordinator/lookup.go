@@ -8,10 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// A coordinator stores its keys, such as group ids, in the partitions of an internal topic. The hash of a key chooses the
-// partition. A Runtime has a Partition for each one that this broker leads, and a Partition has an Entry for each of its keys.
-// M is the type of the state machine in an entry, and A is the type of that state machine's actions.
-
 // Get returns the entry of a key, nil if there is none. Errors are those of Partition and
 // Partition.Get.
 func (r *Runtime[M, A]) Get(key string) (*Entry[M, A], error) {
@@ -84,7 +80,7 @@ func (p *Partition[M, A]) GetOrCreate(key string) (*Entry[M, A], error) {
 		return e, nil
 	}
 	if p.runtime.limit.room().Bytes <= 0 { // the keys of all partitions together have used up their memory
-		p.runtime.limit.refused() // records the refusal
+		p.runtime.limit.refused()
 		return nil, kerr.CoordinatorNotAvailable
 	}
 	e := &Entry[M, A]{Key: key, Partition: p, machine: p.runtime.cfg.New(key)}

@@ -2,16 +2,12 @@ package coordinator
 
 import "time"
 
-// A coordinator keeps one state machine for each of its keys, such as a group id. The Runtime of this package does all input and
-// output for them: it runs their steps, appends their writes to the log of an internal topic, and carries out their actions.
-
 // StateMachine is the state of one key, for example of a group. A is the type of its actions: the
 // effects other than writes, such as responses.
 //
-// A "step" is a call that handles one event: it takes the time, changes the state, and adds what has to be done
-// to the effects. It reads no clock, waits for nothing and calls no outside code. The runtime runs
-// one step at a time. Once Dead returns true, as it does after Resign, the only further step is Written, for the
-// writes that were still under way.
+// A step handles one event: it takes the time, changes the state, and adds what has to be done to the effects. It reads no
+// clock, waits for nothing and calls no outside code. The runtime runs one step at a time. Once Dead returns true, as it does
+// after Resign, the only further step is Written, for the writes that were still under way.
 type StateMachine[A any] interface {
 	// Loaded is the first step of a state that was read from the log.
 	Loaded(now time.Time, fx *Effects[A])

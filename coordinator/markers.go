@@ -6,10 +6,8 @@ import (
 	"time"
 )
 
-// A coordinator keeps one state machine for each key, such as a group, and stores their states in an internal topic. Some
-// records of that topic are part of a producer's transaction, such as offsets that are committed with it. This file tells the
-// state machines when such a transaction ends. M is the type of a state machine, and A that of its actions. A step is one call
-// of a state machine. It does no I/O, and puts the writes and actions that it wants into Effects.
+// Some records of a coordinator's topic are part of a producer's transaction, such as offsets that are committed with it. This
+// file tells the state machines when such a transaction ends.
 
 // Marker is the end of a producer's transaction in a partition of the internal topic.
 type Marker struct {
@@ -18,8 +16,8 @@ type Marker struct {
 	Offset     int64 // records before it belong to this transaction or an earlier one
 }
 
-// Transactions are the steps of a coordinator whose writes can be part of a producer's transaction.
-// The Loader of such a coordinator, which reads the topic when a leadership begins, must be a TransactionLoader.
+// Transactions are the steps of a coordinator whose writes can be part of a producer's transaction. The Loader of such a
+// coordinator must be a TransactionLoader.
 type Transactions[M, A any] struct {
 	// Open returns the producers that have an open transaction in a state that was loaded.
 	Open func(m M) iter.Seq[int64]
@@ -40,19 +38,19 @@ func (r *Runtime[M, A]) MarkerWritten(partition int32, marker Marker) {
 	p.afterLoaded(func() {
 		// Take out all keys of the producer, and put back those that have more of its records.
 		for key := range p.transactions.take(marker.ProducerID) {
-			e := p.peek(key) // the key's entry, with its state machine
-			if e == nil {    // the key was deleted
+			e := p.peek(key)
+			if e == nil {
 				continue
 			}
 			var fx Effects[A]
-			m, now := e.Begin() // locks the key's entry
-			if !m.Dead() {      // a dead state machine belongs to a key that no longer exists
+			m, now := e.Begin()
+			if !m.Dead() {
 				if open := r.cfg.Transactions.End(m, now, marker, &fx); open {
 					p.transactions.add(marker.ProducerID, key)
 				}
 			}
 			const inLogCallback = true // a callback of the log must not append, so another goroutine appends the writes
-			e.end(&fx, inLogCallback)  // unlocks the entry, and carries out fx
+			e.end(&fx, inLogCallback)
 		}
 	})
 }

@@ -8,9 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A coordinator has one state machine (of type M, with actions of type A) for each key, such as a group. This file tells the
-// state machines of created and deleted topics. To find the affected keys, each key has labels: the names of the topics that it
-// uses. A step is one call of a state machine, which puts the writes and actions that it wants into Effects.
+// This file tells the state machines of created and deleted topics.
 
 // MetadataChange says that topics or partitions were created or deleted. Changes of leaders or
 // replicas are not reported.

@@ -11,8 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// Partition is one partition of a coordinator's internal topic, such as __consumer_offsets, while this broker leads it. Each key in
-// it, such as a group id, has an Entry with a state machine of the type M. A is the type of that state machine's actions.
+// Partition is one partition of a coordinator's internal topic while this broker leads it.
 //
 // A Partition is first loaded, then serves requests, and resigns when the leadership ends. Each leadership has its own Partition,
 // so a late load or acknowledgement from one leadership cannot affect the next.
@@ -20,11 +19,11 @@ type Partition[M StateMachine[A], A any] struct {
 	Number int32
 	Epoch  int32 // the leader epoch in which the leadership began
 
-	runtime      *Runtime[M, A]           // the coordinator, which has all partitions
-	appender     *appender                // appends the state machines' writes to the log, in order
-	transactions openTransactions         // which keys have records in each producer's open transaction
-	index        labelIndex[*Entry[M, A]] // finds entries by a label, such as a topic that a group reads
-	ctx          context.Context          // ends with the leadership
+	runtime      *Runtime[M, A]
+	appender     *appender
+	transactions openTransactions // which keys have records in each producer's open transaction
+	index        labelIndex[*Entry[M, A]]
+	ctx          context.Context // ends with the leadership
 	cancel       context.CancelFunc
 	served       chan struct{} // closed when the phase becomes serving
 	hasGap       atomic.Bool
@@ -152,7 +151,7 @@ func (p *Partition[M, A]) serve(machines map[string]M) bool {
 	p.entries = entries
 	p.mu.Unlock()
 	for _, e := range p.Entries() {
-		e.loaded() // lets the state machine take its first step
+		e.loaded()
 	}
 	// Run the functions that afterLoaded has queued. More may arrive meanwhile, so serving begins only when none is left.
 	for {

@@ -86,7 +86,7 @@ const MaxString = math.MaxInt16
 // ReadValue reads the version of a record's value, and returns a reader of the rest. Versions
 // from firstFlexible on are flexible (KIP-482).
 func ReadValue(b []byte, firstFlexible int16) (version int16, rest wire.Reader) {
-	r := wire.NewReader(b, false) // false: not flexible
+	r := wire.NewReader(b, false)
 	version = r.Int16()
 	return version, wire.NewReader(r.Rest(), version >= firstFlexible)
 }

@@ -10,7 +10,7 @@ import (
 // maxDecompressed is the largest size of a decompressed batch, in bytes.
 const maxDecompressed = 1 << 30
 
-// Replay gives the records of a coordinator's log to a loader. The loader builds a state machine of type M for each key.
+// Replay gives the records of a coordinator's log to a loader.
 type Replay[M any] struct {
 	Loader Loader[M]
 	// Skipped counts the records that the loader did not understand. FirstSkipped is the

@@ -16,10 +16,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// A coordinator keeps a state for each key, such as a group or a transactional id, in an internal topic. The state of a key is a
-// pure state machine of the type M. A "step" is one call of it, under the key's lock. A step does no I/O: it returns writes to
-// the topic, and "actions" of the type A, such as responses. The Runtime loads the state machines, and does their I/O.
-
 // Config defines a coordinator. All fields are required, unless they are marked as optional.
 type Config[M StateMachine[A], A any] struct {
 	Topic string // for example __consumer_offsets

@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// Scan is a periodic search for what has expired. The runtime has one state machine M for each key, such as a group id.
-// Once per Interval, it calls Step on each of them.
+// Scan is a periodic search for what has expired. Once per Interval, it calls Step on each state machine.
 type Scan[M StateMachine[A], A any] struct {
 	Interval time.Duration
 	// Label, if set, limits the scan to the keys to which the runtime's Index gives this label. If it is
@@ -41,7 +40,6 @@ func (r *Runtime[M, A]) logSuppressed(time.Time) {
 		r.logger.Warn(fmt.Sprintf("more batches of %s were not written", r.cfg.Topic), "batches", n)
 	}
 	if n := r.limit.refusals.Suppressed(); n > 0 {
-		// cfg.Keys is a noun such as "groups".
 		r.logger.Warn(fmt.Sprintf("refused more requests because the %s use all the memory that is allowed for them", r.cfg.Keys),
 			"requests", n)
 	}

@@ -6,8 +6,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
-// Service is what a broker needs of every coordinator. A coordinator stores the state of keys, such as group ids or
-// transactional ids, in an internal topic. It serves the keys of those partitions that this broker leads.
+// Service is what a broker needs of every coordinator.
 //
 // Runtime implements Service, and each coordinator gets these methods by embedding its Runtime as a Service.
 type Service interface {

@@ -1,8 +1,5 @@
 package group
 
-// Each group is a state machine. In a step it handles one event, such as a request, under the group's lock. A step does no I/O.
-// It only lists its effects, and the coordinator carries them out afterwards. The effects are writes to the log, and actions.
-
 // action is an effect that sends a response to a client, logs a line, or starts work in a goroutine. Actions are data, so
 // tests can inspect what a step decided.
 type action interface {
@@ -11,7 +8,6 @@ type action interface {
 	run(c *Coordinator, e *groupEntry)
 }
 
-// joinResponse responds to a JoinGroup request.
 type joinResponse struct {
 	respond func(JoinResult)
 	result  JoinResult
@@ -19,7 +15,6 @@ type joinResponse struct {
 
 func (a joinResponse) run(*Coordinator, *groupEntry) { a.respond(a.result) }
 
-// syncResponse responds to a SyncGroup request.
 type syncResponse struct {
 	respond func(SyncResult)
 	result  SyncResult

@@ -9,10 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// Each group is a state machine in a groupEntry. A request that changes a group calls the entry's Begin, which locks it. The change
-// collects its effects in fx, such as records for __consumer_offsets. End unlocks the entry and carries out the effects.
-// A request that changes nothing uses Lock and Unlock instead.
-
 // DeleteOffsets handles an OffsetDelete request. It removes the listed offsets of a group. If the
 // group subscribes to an offset's topic, the offset stays and its Err is
 // kerr.GroupSubscribedToTopic. The returned error applies to the whole request:
@@ -58,7 +54,7 @@ func (c *Coordinator) getOrError(group string, errIfMissing error) (*groupEntry,
 }
 
 // existsForClients is false for a group that was deleted or has moved to another coordinator (dead). It is also false for a hidden
-// group. A hidden group has no members or offsets here, only a mirror's notes about the group in another cluster.
+// group.
 func (g *group) existsForClients() bool { return !g.dead && !g.hidden() }
 
 // DescribedGroup is a group in DescribeGroups.

@@ -5,8 +5,7 @@ import (
 	"slices"
 )
 
-// assignable is an item that the coordinator assigns to members: a partition of a topic, or a task
-// of a subtopology.
+// assignable is the constraint for the type of an item.
 type assignable[T any] interface {
 	comparable
 	compare(T) int
@@ -111,7 +110,7 @@ func (a assignmentOf[T]) containsAll(ids iter.Seq[T]) bool {
 	return true
 }
 
-// chunks splits the assignment, and iterates over the chunks. A chunk has the items of one topic or subtopology.
+// chunks iterates over the chunks of the assignment.
 func (a assignmentOf[T]) chunks() iter.Seq[assignmentOf[T]] {
 	return func(yield func(assignmentOf[T]) bool) {
 		for rest := a; len(rest) > 0; {

@@ -5,9 +5,7 @@ import (
 	"time"
 )
 
-// backgroundWork is work that takes too long for a step, and therefore runs in a goroutine. A step is
-// one call of a group's state machine under the group's lock. It collects its effects in fx, such as
-// records to write and actions to run, and the coordinator carries them out afterwards.
+// backgroundWork is work that takes too long for a step, and therefore runs in a goroutine.
 type backgroundWork interface {
 	// compute does the work. No lock is held, so it must not read the group. ctx ends when this
 	// broker stops coordinating the group.
@@ -25,7 +23,7 @@ func (a backgroundAction) run(c *Coordinator, e *groupEntry) {
 	_ = e.Partition.Go(func(ctx context.Context) {
 		a.work.compute(ctx, c)
 		var fx effects
-		g, now := e.Begin() // locks the group until End
+		g, now := e.Begin()
 		if !g.dead && ctx.Err() == nil {
 			a.work.finish(g, now, &fx)
 		}

@@ -10,8 +10,7 @@ import (
 // classicMembership is the membership of the classic protocol: the members join a generation, and
 // their leader computes the assignments.
 //
-// It implements the interface membership. It is a pure state machine: its methods do no I/O, and add their writes and responses
-// to their parameter fx. It has no timers either. It stores deadlines, and nextTick is when the coordinator must call the method tick.
+// It has no timers. It stores deadlines, and nextTick is when the coordinator must call the method tick.
 type classicMembership struct {
 	groupID string
 	limits  *Limits
@@ -32,7 +31,6 @@ type classicMembership struct {
 	nextTick              time.Time // zero means that no deadline is set
 }
 
-// newClassicMembership returns a membership without members and generation.
 func newClassicMembership(groupID string, limits *Limits, now time.Time) *classicMembership {
 	return &classicMembership{groupID: groupID, limits: limits, stateMS: now.UnixMilli()}
 }
@@ -42,7 +40,7 @@ func newClassicMembership(groupID string, limits *Limits, now time.Time) *classi
 func (g *group) classic() (*classicMembership, error) {
 	c, ok := g.membership.(*classicMembership)
 	switch {
-	case g.dead: // the group was deleted or has moved, so the client must look for its coordinator again
+	case g.dead:
 		return nil, errNotAvailable
 	case !ok: // the group uses another protocol
 		return nil, errUnknownMember

@@ -12,7 +12,7 @@ type HeartbeatRequest struct {
 
 // heartbeat restarts a member's session, and tells the member if it has to rejoin.
 func (g *group) heartbeat(now time.Time, r *HeartbeatRequest) error {
-	c, err := g.classic() // fails unless the group uses the classic protocol, the only one with this request
+	c, err := g.classic()
 	if err != nil {
 		return err
 	}

@@ -2,10 +2,6 @@ package group
 
 import "time"
 
-// This file handles JoinGroup. A group is a pure state machine, so its methods do not respond themselves: they add responses and
-// writes to fx, and the coordinator carries these out afterwards. A group's "membership" manages its members. There is one
-// kind of membership for each group protocol.
-
 // NoGeneration is the generation of a client that is not a member of a generation.
 const NoGeneration int32 = -1
 
@@ -63,7 +59,7 @@ func (g *group) join(now time.Time, r *JoinRequest, newID string, respond func(J
 	c, isClassic := g.membership.(*classicMembership)
 	consumers, isConsumer := g.membership.(*consumerMembership)
 	switch {
-	case g.dead: // deleted, or moved to another coordinator
+	case g.dead:
 		refuseJoin(respond, r.MemberID, errNotAvailable, fx)
 	case isClassic:
 		c.join(now, r, newID, g.freeMemory, respond, fx)
@@ -88,7 +84,6 @@ func refuseJoin(respond func(JoinResult), memberID string, err error, fx *effect
 	fx.Do(joinResponse{respond, JoinResult{Err: err, MemberID: memberID, Generation: NoGeneration}})
 }
 
-// join handles a JoinGroup request to a classic group.
 func (c *classicMembership) join(now time.Time, r *JoinRequest, newID string, free freeMemory, respond func(JoinResult), fx *effects) {
 	switch {
 	case !c.acceptsJoin(r):

@@ -11,10 +11,9 @@ type LeavingMember struct {
 	Err        error  // set by [Coordinator.Leave]
 }
 
-// leave removes members and sets the Err of each. The returned error applies to the whole request. fx collects the writes and
-// responses that result, for the coordinator to carry out.
+// leave removes members and sets the Err of each. The returned error applies to the whole request.
 func (g *group) leave(now time.Time, leaving []LeavingMember, fx *effects) error {
-	if c, ok := g.asConsumerGroup(); ok { // a consumer group (KIP-848) may have members that speak the classic protocol
+	if c, ok := g.asConsumerGroup(); ok {
 		c.leave(now, leaving, fx)
 		return nil
 	}
@@ -33,7 +32,6 @@ func (g *group) leave(now time.Time, leaving []LeavingMember, fx *effects) error
 	return nil
 }
 
-// setUnknown sets the Err of all leaving members to kerr.UnknownMemberID.
 func setUnknown(leaving []LeavingMember) {
 	for i := range leaving {
 		leaving[i].Err = errUnknownMember
@@ -49,7 +47,6 @@ func (c *classicMembership) leave(now time.Time, l *LeavingMember, fx *effects) 
 		c.removeMember(now, m, m.cause(reasonRemovedByAdmin, l.Reason), fx)
 		return nil
 	}
-	// A pending id was handed out to a client that has not joined with it yet (KIP-394), so there is no member to remove.
 	if wasPending := c.members.removePending(l.MemberID); wasPending {
 		return nil
 	}

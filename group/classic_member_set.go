@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// memberSet holds the members of a classic group with their indexes and their waiting requests. It
-// knows nothing of states and generations. The zero value is empty. Methods that respond to a request
-// add the response to fx, the list of effects that the caller carries out afterwards.
+// memberSet holds the members of a classic group with their indexes and their waiting requests. It knows nothing of states and
+// generations. The zero value is empty.
 //
 // The maps are set to nil when no member (or no pending id) is left. This saves memory, because Go
 // never shrinks a map, and a cluster that has run for long has mostly empty groups.
@@ -30,7 +29,6 @@ func (s *memberSet) findSender(r *JoinRequest) *classicMember {
 	return s.byID[r.MemberID]
 }
 
-// filter returns the members for which keep is true.
 func (s *memberSet) filter(keep func(*classicMember) bool) (list []*classicMember) {
 	for _, m := range s.list {
 		if keep(m) {

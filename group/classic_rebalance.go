@@ -2,10 +2,8 @@ package group
 
 import "time"
 
-// A rebalance of a classic group has two phases. In the join phase, the members send JoinGroup. In the
-// second phase (CompletingRebalance), they send SyncGroup to get their assignments. The methods here change
-// the group in memory, and add to fx what must be done afterwards: responses, writes to the log, and
-// events such as rebalanceStarted for the broker's log.
+// A rebalance of a classic group has two phases. In the join phase, the members send JoinGroup. In the second phase
+// (CompletingRebalance), they send SyncGroup to get their assignments.
 
 // joinPhase is the part of a rebalance in which the group waits for its members to join. The group
 // is in PreparingRebalance meanwhile.
@@ -58,7 +56,6 @@ func (c *classicMembership) prepareRebalance(now time.Time, why cause, fx *effec
 func (c *classicMembership) maybeCompleteJoin(now time.Time, fx *effects) {
 	// completeJoin may set a new deadline instead of ending the phase, so check again after it.
 	for c.state == PreparingRebalance {
-		// members.pending has the member ids that were handed out, but with which no client has joined yet.
 		allJoined := c.members.awaitingJoin == len(c.members.list) && len(c.members.pending) == 0
 		endsEarly := allJoined && !c.joinPhase.initial
 		if !endsEarly && now.Before(c.joinPhase.deadline) {

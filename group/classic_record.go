@@ -6,8 +6,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// A classic group (one that uses JoinGroup and SyncGroup) stores its generation, members and assignments in a single record of
-// __consumer_offsets, the group's metadata. This file writes that record, and restores the group from it.
+// A classic group stores its generation, members and assignments in a single record of __consumer_offsets, the group's
+// metadata. This file writes that record, and restores the group from it.
 
 // metadataWrite returns a write that stores the group's metadata. assignments has the new
 // assignments by member id; a member that it lacks gets an empty assignment. If assignments is nil,

@@ -11,10 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file has the requests of the classic group protocol. Each group is a state machine in a groupEntry. A request calls the
-// entry's Begin, which locks it. The group's method then collects its effects, such as responses and records for
-// __consumer_offsets ("the log"). End unlocks the entry and carries them out.
-
 // Join handles a JoinGroup request. It responds when the group's rebalance is over, or at once
 // with an error. Errors are kerr.InvalidGroupID, CoordinatorNotAvailable,
 // CoordinatorLoadInProgress, NotCoordinator, InvalidSessionTimeout, UnknownMemberID,
@@ -112,7 +108,7 @@ func checkNameLength(name string) error {
 // of the log.
 func (c *Coordinator) Sync(r *SyncRequest, respond func(SyncResult)) {
 	e, err := c.getForMember(r.Group)
-	if err == errLoading { // CoordinatorLoadInProgress
+	if err == errLoading {
 		err = errRebalancing
 	}
 	if err != nil {
@@ -146,7 +142,7 @@ func (c *Coordinator) Heartbeat(r *HeartbeatRequest) error {
 	}
 	var fx effects
 	g, now := e.Begin()
-	// A consumer group (KIP-848) can have classic members, too. For the other requests, g.join, g.sync and g.leave tell the two apart.
+	// A consumer group can have classic members, too. For the other requests, g.join, g.sync and g.leave tell the two apart.
 	if consumers, ok := g.asConsumerGroup(); ok {
 		err = consumers.heartbeat(now, r, g.freeMemory, &fx)
 	} else {

@@ -15,9 +15,8 @@ type staticReplacement struct {
 	before     classicMember // the member before the join
 }
 
-// replaceStaticMember gives a new member id to a static member that has restarted. The member keeps
-// its assignment. A stable group does not rebalance, unless another protocol has to be selected
-// (KIP-345). The response to the join, and the write of the new id, are added to fx for the coordinator to carry out.
+// replaceStaticMember gives a new member id to a static member that has restarted. The member keeps its assignment. A stable
+// group does not rebalance, unless another protocol has to be selected (KIP-345).
 func (c *classicMembership) replaceStaticMember(
 	now time.Time, m *classicMember, r *JoinRequest, newID string, respond func(JoinResult), fx *effects,
 ) {

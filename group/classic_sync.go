@@ -7,7 +7,6 @@ import (
 
 // This file handles SyncGroup, the second phase of a rebalance in the classic protocol. Each member's request waits for the
 // leader's, which brings all assignments. sync writes them to the log, and metadataWritten then responds to the members.
-// The functions are steps of the group's state machine. They do no I/O, but add responses and writes to the effects fx.
 
 // SyncRequest is a SyncGroup request. The group copies the parts that it keeps, so the caller may reuse the memory.
 type SyncRequest struct {
@@ -37,7 +36,7 @@ type SyncResult struct {
 
 // sync passes a SyncGroup request to the group's membership, which is of the consumer protocol or of the classic one.
 func (g *group) sync(now time.Time, r *SyncRequest, respond func(SyncResult), fx *effects) {
-	if c, ok := g.asConsumerGroup(); ok { // a group of the consumer protocol (KIP-848) can have classic members, too
+	if c, ok := g.asConsumerGroup(); ok {
 		c.sync(now, r, respond, fx)
 		return
 	}
@@ -49,7 +48,6 @@ func (g *group) sync(now time.Time, r *SyncRequest, respond func(SyncResult), fx
 	c.sync(now, r, g.freeMemory, respond, fx)
 }
 
-// sync handles the request in a classic group.
 func (c *classicMembership) sync(now time.Time, r *SyncRequest, free freeMemory, respond func(SyncResult), fx *effects) {
 	m, err := c.validateSync(r)
 	if err != nil {
@@ -122,17 +120,17 @@ func (c *classicMembership) metadataWritten(now time.Time, w *metadataWrite, err
 		for i := range w.value.members {
 			stored := &w.value.members[i]
 			m := c.members.byID[stored.id]
-			c.members.update(m, func() { m.assignment = stored.assignment }) // update adjusts the count of the members' memory
+			c.members.update(m, func() { m.assignment = stored.assignment })
 		}
 		c.transition(Stable, now)
-		fx.Do(rebalanceCompleted{ // a line for the broker's log
+		fx.Do(rebalanceCompleted{
 			epoch:    groupEpoch{Classic, c.generation},
 			members:  len(c.members.list),
 			assignor: c.protocol,
 			leader:   c.members.leader,
 		})
 		for _, m := range c.members.list {
-			if c.members.finishSync(m, c.syncResult(m), fx) { // responds, and returns true, if the member has a waiting request
+			if c.members.finishSync(m, c.syncResult(m), fx) {
 				c.restartSession(m, now)
 			}
 		}

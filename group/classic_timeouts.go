@@ -15,8 +15,7 @@ type dueTimeout struct {
 	pendingSync   bool           // the time for SyncGroup is over
 }
 
-// tick handles the timeouts that have passed, the earliest first. It may be called at any time. It collects the resulting
-// writes and responses in fx.
+// tick handles the timeouts that have passed, the earliest first. It may be called at any time.
 func (c *classicMembership) tick(now time.Time, fx *effects) {
 	list := c.members.dueTimeouts(now)
 	if deadlinePassed(c.pendingSyncDeadline, now) {
@@ -43,7 +42,6 @@ func (c *classicMembership) tick(now time.Time, fx *effects) {
 	c.resetNextTick()
 }
 
-// deadlinePassed reports whether a deadline is set and has passed.
 func deadlinePassed(deadline, now time.Time) bool { return isSetAndNotAfter(deadline, now) }
 
 func isSetAndNotAfter(deadline, other time.Time) bool {

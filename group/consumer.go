@@ -5,21 +5,16 @@ import (
 	"time"
 )
 
-// consumerMembership is the membership of the consumer protocol (KIP-848). Its members subscribe to
-// topics, and are assigned partitions. Each member has a profile, which is what it has said about
-// itself, and a target, which is the assignment that the assignor has computed for it.
-//
-// It is a state machine without I/O. A step handles one request or timer. It queues the group's records in the journal, and
-// adds its effects, such as writes and log lines, to fx. The caller carries them out.
+// consumerMembership is the membership of the consumer protocol (KIP-848).
 type consumerMembership struct {
-	reconciler[partitionID, *consumerMember] // has the fields members, epoch, topicsHash, limits and journal; streams groups use it too
+	reconciler[partitionID, *consumerMember]
 
 	held          *heldPartitions            // the partitions that some member is assigned or has yet to give up
 	static        map[string]*consumerMember // by instance id
 	classicCount  int                        // the number of members that use the classic protocol
 	partitions    int                        // the number of partitions of the subscribed topics
 	subscriptions subscriptions
-	resolution    patternResolution // the state of "resolving" the subscribed regular expressions (patterns) to topic names
+	resolution    patternResolution // when the patterns must be resolved
 }
 
 func newConsumerMembership(groupID string, limits *Limits, epoch int32) *consumerMembership {

@@ -8,8 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// This file checks the requests of the members of a consumer group (KIP-848), before they change the group.
-
 // admit checks a heartbeat, without changing the group. It returns the member, or nil for a new one, and
 // the profile (subscription and metadata) that the member has after the request. If a static member has restarted, m is the old
 // member with that instance id, so m.id differs from r.MemberID. fx only records a refusal for lack of memory.

@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// In a group of the consumer protocol (KIP-848), the broker assigns the partitions. A change of the subscriptions or their topics
-// raises the group epoch, and an assignmentJob then computes a new target assignment for each member. For a large group, the job runs
-// in the background.
+// In a consumer group, a change of the subscriptions or their topics raises the group epoch, and an assignmentJob then computes a new
+// target assignment for each member. For a large group, the job runs in the background.
 
 // updateTargets raises the group epoch if subscribed topics have changed, and runs the assignor if
 // that is due. It reports whether it has started a job in the background.
@@ -36,7 +35,7 @@ func (c *consumerMembership) updateTargets(now time.Time, free freeMemory, fx *e
 // members, partitions and topics.
 func newAssignmentJob(c *consumerMembership) (job *assignmentJob, work int) {
 	job = &assignmentJob{epoch: c.epoch, assignor: c.preferredAssignor(), members: make([]assignedMember, 0, len(c.members.byID))}
-	job.snapshot, _ = c.limits.Env.topics() // the cluster's metadata
+	job.snapshot, _ = c.limits.Env.topics()
 	work = len(c.members.byID) + c.partitions
 	indexes := make(map[*sharedSubscription]int, len(c.subscriptions.byKey))
 	for _, sub := range c.subscriptions.byKey {
@@ -73,8 +72,8 @@ func (j *assignmentJob) finish(g *group, now time.Time, fx *effects) {
 		return
 	}
 	c.setTargets(now, j)
-	c.endJob(now, fx)  // continues the heartbeat that has waited for the result
-	c.endStep(now, fx) // writes the changes to the log
+	c.endJob(now, fx)
+	c.endStep(now, fx)
 }
 
 // preferredAssignor returns the name of the assignor that most members ask for, among those that the broker offers. In a tie, the

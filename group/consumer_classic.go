@@ -4,10 +4,8 @@ import (
 	"time"
 )
 
-// classicAdapter serves the members of a consumer group (KIP-848) that use the classic protocol. The coordinator plays the part of
-// their group leader, and computes their target assignments. A member's generation is its member epoch.
-//
-// A request changes the group in memory, and adds records to the journal. endStep begins to write them to __consumer_offsets.
+// classicAdapter serves the members of a consumer group that use the classic protocol. The coordinator plays the part of their
+// group leader, and computes their target assignments. A member's generation is its member epoch.
 type classicAdapter struct{ *consumerMembership }
 
 // asConsumerGroup returns false unless the group is a live consumer group.

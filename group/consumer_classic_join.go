@@ -7,9 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// A client with the classic protocol can join a consumer group (KIP-848). The coordinator then plays the part of the group's leader:
-// it computes the member's target assignment. The member's generation is its member epoch.
-
 // join handles a JoinGroup request. newID is the id of a new member.
 func (c classicAdapter) join(now time.Time, r *JoinRequest, newID string, free freeMemory, respond func(JoinResult), fx *effects) {
 	id := r.MemberID
@@ -25,7 +22,6 @@ func (c classicAdapter) join(now time.Time, r *JoinRequest, newID string, free f
 		refuseJoin(respond, "", err, fx) // as in Kafka 4.3, other refusals of a consumer group have no member id
 		return
 	}
-	// Store what the member has said about itself, compute new targets if that is due, and move the member towards its target.
 	m, resubscribed := c.update(now, join.member, id, &join.profile, r.Reason, fx)
 	c.updateTargets(now, free, fx)
 	report := memberReport[partitionID]{owned: &join.owned}

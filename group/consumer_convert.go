@@ -9,8 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// This file converts a group that has members between the classic protocol and the consumer protocol (KIP-848). A consumer group
-// can have members that still use the classic protocol, so the members can be replaced one by one.
+// This file converts a group that has members between the classic protocol and the consumer protocol.
 
 // upgradeClassic returns a new consumer group with the members of a classic group. It does not change classic. The
 // generation becomes the epoch, and each member keeps its partitions. The error wraps kerr.GroupIDNotFound.
@@ -33,7 +32,7 @@ func upgradeClassic(classic *classicMembership, now time.Time) (*consumerMembers
 	// A member "claims" the partitions that it reported as its own when it last joined.
 	claims := make([]assignment, len(classic.members.list)) // in the order of the members
 	for i, m := range classic.members.list {
-		profile, claimed, profileOK := m.consumerProfile(classic.groupID, env) // the profile has the member's subscription
+		profile, claimed, profileOK := m.consumerProfile(classic.groupID, env)
 		assigned, hasUserData, assignmentOK := parseClassicAssignment(m.assignment, env.Cluster())
 		switch {
 		case !profileOK || !assignmentOK || int(profile.size())+len(m.id) > env.recordLimit(classic.groupID):

@@ -5,8 +5,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// This file reads and writes the subscriptions and assignments that classic consumers embed in
-// JoinGroup and SyncGroup. The coordinator needs them for the classic members of a consumer group (KIP-848).
+// This file reads and writes the subscriptions and assignments that classic consumers embed in JoinGroup and SyncGroup. The
+// coordinator needs them for the classic members of a consumer group.
 
 // embeddedIsFlexible tells the wire functions that these formats never use the flexible encoding.
 const embeddedIsFlexible = false

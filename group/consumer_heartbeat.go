@@ -10,9 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file handles the heartbeats of the consumer protocol (KIP-848). A heartbeat changes the group in memory, and adds records to
-// the journal, which writes them to __consumer_offsets. It does no I/O itself: fx collects its writes and responses.
-
 // ConsumerHeartbeatRequest is a ConsumerGroupHeartbeat request. A field that is nil or −1 has not changed
 // since the member's last request. The caller must not reuse the slice Owned before the response.
 type ConsumerHeartbeatRequest struct {
@@ -72,7 +69,7 @@ func (g *group) consumerHeartbeat(
 		}
 	}
 	result, ready = c.heartbeat(now, r, g.freeMemory, respond, fx)
-	c.endStep(now, fx) // flushes the journal, and logs the end of a rebalance
+	c.endStep(now, fx)
 	return result, ready
 }
 
@@ -80,7 +77,7 @@ func (g *group) consumerHeartbeat(
 func (c *consumerMembership) heartbeat(
 	now time.Time, r *ConsumerHeartbeatRequest, free freeMemory, respond func(ConsumerHeartbeatResult), fx *effects,
 ) (ConsumerHeartbeatResult, bool) {
-	m, profile, err := c.admit(r, free, fx) // only checks; m is nil for a new member
+	m, profile, err := c.admit(r, free, fx)
 	if err != nil {
 		return ConsumerHeartbeatResult{Err: err}, true
 	}
@@ -95,14 +92,13 @@ func (c *consumerMembership) heartbeat(
 		// the member an epoch that is not in the log.
 		c.adoptEpoch(m, r.Epoch)
 	}
-	// Add the member, or store its new profile: its subscription, rack and so on. resubscribed says that the subscription has changed.
 	m, resubscribed := c.update(now, m, r.MemberID, &profile, noClientReason, fx)
 	input := reconcileInput{report: r.report(), resubscribed: resubscribed}
 	if m.pattern != "" {
 		c.resolvePatterns(now, r.Subject, free, fx)
 	}
 	forceAssignment := r.needsAssignment(m)
-	assignsInBackground := c.updateTargets(now, free, fx) // runs the assignor if new target assignments are due
+	assignsInBackground := c.updateTargets(now, free, fx)
 	if assignsInBackground {
 		c.restartSession(m, now)
 		c.advanceAfterJob(m, input, forceAssignment, respond)
@@ -172,8 +168,8 @@ func (c *consumerMembership) leave(
 	return ConsumerHeartbeatResult{}, false
 }
 
-// becomeConsumerGroup turns the group into a consumer group, because a member joins with the
-// consumer protocol. It replaces g.membership, which holds the members. It changes nothing if the join would be refused.
+// becomeConsumerGroup turns the group into a consumer group, because a member joins with the consumer protocol. It changes
+// nothing if the join would be refused.
 func (g *group) becomeConsumerGroup(now time.Time, r *ConsumerHeartbeatRequest, fx *effects) (*consumerMembership, error) {
 	if err := g.checkConversion(Consumer, r.Epoch); err != nil { // only a join may convert, and only a classic group
 		return nil, err

@@ -5,10 +5,9 @@ import (
 	"time"
 )
 
-// consumerMember is a member of a consumer group (KIP-848). Such a group can also have "classic" members, which still use
-// JoinGroup and SyncGroup.
+// consumerMember is a member of a consumer group.
 type consumerMember struct {
-	assignee[partitionID] // its id, its session, its target assignment, and its progress towards that target
+	assignee[partitionID]
 	memberProfile
 	subscription *sharedSubscription // the profile's topic names and pattern, shared by all members with the same ones
 
@@ -85,9 +84,6 @@ func (p *memberProfile) size() memorySize {
 func (p *memberProfile) rebalanceTimeout() time.Duration {
 	return time.Duration(p.rebalanceTimeoutMS) * time.Millisecond
 }
-
-// The following methods implement the interface reconcilingMember, for the code that consumer groups and streams groups share.
-// Three of them encode the member's three records in the log.
 
 func (m *consumerMember) isClassic() bool        { return m.classic != nil }
 func (m *consumerMember) memory() memorySize     { return consumerMemberSize(m.id, &m.memberProfile) }

@@ -4,9 +4,6 @@ import (
 	"time"
 )
 
-// This file stores the profile of a member of a consumer group (KIP-848): its subscription, and what else it has said about itself.
-// A change takes effect in memory at once, and c.journal writes it to __consumer_offsets.
-
 // update adds a member if m is nil, or gives m another id or profile. It reports whether the subscription
 // has changed.
 func (c *consumerMembership) update(
@@ -27,7 +24,7 @@ func (c *consumerMembership) update(
 		c.change(m, id, p)
 	}
 	// A changed subscription raises the group epoch, which starts a new assignment. There is one exception: the member only adds a
-	// pattern, and that pattern is not yet "resolved" (matched against the topics). Then the epoch is raised after the matching.
+	// pattern, and that pattern is not yet resolved. Then the epoch is raised after the matching.
 	onlyAddsPattern := before.pattern == "" && m.pattern != "" && sameNames(before.topicNames, m.topicNames) // m has the profile p by now
 	awaitsMatching := onlyAddsPattern && m.subscription.hasUnresolvedPattern()
 	resubscribed = !before.sameSubscription(p)

@@ -9,9 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// Consumer groups (KIP-848) and streams groups share generic code that moves "items" between members. For a consumer group
-// the items are partitions. This file has the types that fit partitions into that code.
-
 // TopicPartitions are some partitions of a topic.
 type TopicPartitions struct {
 	ID         protocol.TopicID
@@ -28,7 +25,6 @@ func (p partitionID) compare(q partitionID) int {
 	return cmp.Or(bytes.Compare(p.topic[:], q.topic[:]), cmp.Compare(p.index, q.index))
 }
 
-// number and withNumber let the generic code read and replace the partition number.
 func (p partitionID) number() int32                  { return p.index }
 func (p partitionID) withNumber(n int32) partitionID { return partitionID{p.topic, n} }
 
@@ -55,7 +51,6 @@ func (list *ownedPartitions) all() iter.Seq[partitionID] {
 
 // byTopic returns an assignment for a response. The result is not nil.
 func byTopic(a assignment) []TopicPartitions {
-	// A "chunk" of an assignment has the partitions of one topic. first is the first of them, and indexes has all their numbers.
 	list := make([]TopicPartitions, 0, a.chunkCount())
 	for first, indexes := range a.numbersByChunk() {
 		list = append(list, TopicPartitions{ID: first.topic, Partitions: indexes})

@@ -13,8 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// Members of a consumer group can subscribe with a pattern, which is a regular expression. This
-// file resolves patterns: it finds the topics that match them. One resolution has three parts:
+// This file resolves patterns. One resolution has three parts:
 //
 //  1. resolvePatterns checks under the group's lock whether it is due, and creates a patternJob.
 //  2. patternJob.compute matches the topics in the background, without that lock.

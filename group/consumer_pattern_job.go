@@ -12,8 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// Members of a consumer group can subscribe with a pattern, which is a regular expression. This file finds the topics that match.
-// That can take long, so it runs in the background, without the group's lock.
+// This file finds the topics that match a pattern. That can take long, so it runs in the background, without the group's lock.
 
 const (
 	// patternTimeSlice is how long one group matches topics before the next group gets its turn.
@@ -60,7 +59,7 @@ func (j *patternJob) compute(ctx context.Context, shared *Coordinator) {
 			return
 		}
 		j.match(patternTimeSlice)
-		<-shared.matching // releases the semaphore
+		<-shared.matching
 		if !keepsCompiled {
 			j.expr = nil
 		}

@@ -6,10 +6,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// In a consumer group (KIP-848), the assignor gives each member a target assignment. A member gets there in steps, because it must
-// give up ("revoke") a partition before another member may have it. memberProgress is a member's present step: its epoch, the
-// partitions that it is assigned, and those that it has yet to revoke.
-
 // reconcileInput is what reconcile needs to know of a member's request.
 type reconcileInput struct {
 	report       memberReport[partitionID] // the epoch and the partitions that the client says it has

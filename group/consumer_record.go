@@ -6,16 +6,12 @@ import (
 	"time"
 )
 
-// This file writes and loads the records of a consumer group (KIP-848) in __consumer_offsets. The journal queues the
-// records that are to be written, and a nil value is a tombstone. On a load, replayConsumer collects the records in the type
-// storedConsumers, whose method restore then builds the running group.
+// This file writes and loads the records of a consumer group in __consumer_offsets.
 //
-// The group has one record for its epoch, and one for the epoch of its target assignment. Each member has three: its profile
-// (what it has told about itself), its target (the partitions that it shall get), and its progress (those that it has now).
-// The version of a record's key says which kind of record it is.
+// The group has one record for its epoch, and one for the epoch of its target assignment. Each member has three: its profile,
+// its target and its progress. The version of a record's key says which kind of record it is.
 //
-// A pattern is a regular expression to which members subscribe. To resolve it is to find the topics that it matches. Each
-// pattern has a record with these topics, whose key has the pattern's text in place of a member id.
+// Each pattern has a record with its topics, whose key has the pattern's text in place of a member id.
 
 // writePattern stores the topics of a pattern. If they are too many for a record, it writes a tombstone. Without the record,
 // the next coordinator resolves the pattern again before it changes any target.

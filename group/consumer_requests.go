@@ -31,8 +31,8 @@ func (c *Coordinator) ConsumerHeartbeat(r *ConsumerHeartbeatRequest, respond fun
 		return
 	}
 	var result ConsumerHeartbeatResult
-	// heartbeatStep runs the function with the group locked. If the result is ready at once, consumerHeartbeat returns it, which
-	// saves allocations. Otherwise the group keeps respond, and calls it later. fx collects the step's log writes and responses.
+	// If the result is ready at once, consumerHeartbeat returns it, which saves allocations. Otherwise the group keeps respond,
+	// and calls it later.
 	var ready bool
 	c.heartbeatStep(e, func(g *group, now time.Time, fx *effects) { result, ready = g.consumerHeartbeat(now, r, respond, fx) })
 	if ready {

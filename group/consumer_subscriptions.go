@@ -6,10 +6,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// This file keeps track of the topics that the members of a consumer group subscribe to, by name or by a regular expression
-// (a pattern). A pattern is "resolved" once it has been matched against the cluster's topics. A memberProfile is what a member
-// has sent about itself, including its topic names and its pattern.
-
 // sharedSubscription is what one or more members subscribe to.
 type sharedSubscription struct {
 	key        string             // the encoded names and pattern; equal subscriptions have equal keys

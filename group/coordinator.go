@@ -25,9 +25,6 @@ type Config struct {
 // Coordinator coordinates the groups whose partitions of __consumer_offsets this broker
 // leads. Safe for concurrent use.
 //
-// Each group is a state machine. A "step" is one call of it, for example for a request. A step does no I/O: it returns records to
-// write, and "actions" such as responses. A generic coordinator.Runtime loads the groups, runs their steps, and does their I/O.
-//
 // Methods that must wait for a write take a callback for the response. The callback runs without any lock held. It runs either
 // before the method returns, or later on another goroutine, such as the one that acknowledges the write. So it must not block.
 type Coordinator struct {
@@ -47,8 +44,8 @@ type Coordinator struct {
 
 // The generic types of package coordinator, for groups.
 type (
-	groupEntry = coordinator.Entry[*group, action] // a group with its lock
-	effects    = coordinator.Effects[action]       // the writes and the actions, such as responses, that a step leaves to the runtime
+	groupEntry = coordinator.Entry[*group, action]
+	effects    = coordinator.Effects[action]
 )
 
 // New returns a Coordinator that coordinates nothing yet. The caller must report every change of
@@ -76,13 +73,11 @@ func New(cfg Config, log coordinator.Log) (*Coordinator, error) {
 		}
 	}
 	c.groups = coordinator.New(coordinator.Config[*group, action]{
-		Topic:     protocol.ConsumerOffsetsTopic,
-		Keys:      "groups",
-		New:       func(id string) *group { return newGroup(id, &c.settings.Limits) },
-		NewLoader: func() coordinator.Loader[*group] { return newLoader(&c.settings.Limits) },
-		Do:        func(e *groupEntry, a action) { a.run(c, e) },
-		// The index lists each group under "labels", such as the names of its topics. labelRevision tells the index when a group's labels
-		// may have changed. When a topic changes, the step that OnMetadata returns runs only on the groups that are listed for it.
+		Topic:      protocol.ConsumerOffsetsTopic,
+		Keys:       "groups",
+		New:        func(id string) *group { return newGroup(id, &c.settings.Limits) },
+		NewLoader:  func() coordinator.Loader[*group] { return newLoader(&c.settings.Limits) },
+		Do:         func(e *groupEntry, a action) { a.run(c, e) },
 		Index:      &coordinator.Index[*group]{Labels: (*group).labels, Revision: (*group).labelRevision},
 		OnMetadata: c.announceTopicChange,
 		// This number changes with the group's committed offsets. ChangedOffsets uses it to find the groups that have changed.
@@ -97,7 +92,7 @@ func New(cfg Config, log coordinator.Log) (*Coordinator, error) {
 				}
 			},
 		}},
-		LogSuppressed:   c.rebalances.logSuppressed, // logs how many lines the rate limit has dropped
+		LogSuppressed:   c.rebalances.logSuppressed,
 		PartitionCount:  cfg.Partitions,
 		Log:             log,
 		Acks:            cfg.RequiredAcks,

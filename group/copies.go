@@ -7,12 +7,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A mirror copies topics and the offsets of their groups from a source cluster to this one. This file keeps, for each group,
-// what the mirror last saw in the source. A "queue" is a share group. A "drill" is a test of a fail-over to this cluster.
-
-// Copy is a group's offset in the source cluster, as the mirror last saw it. By comparing with the copy, the mirror finds out
-// in which cluster the offset has changed since. If the source's offset differs from the copy, it has changed in the source. If
-// only the offset in this cluster differs, a consumer has committed here.
+// Copy is a group's offset in the source cluster, as the mirror last saw it. By comparing with the copied offset, the mirror
+// finds out in which cluster the offset has changed since. If the source's offset differs from the copied offset, it has
+// changed in the source. If only the offset in this cluster differs, a consumer has committed here.
 type Copy struct {
 	Offset      int64 // −1 if the source has none
 	LeaderEpoch int32
@@ -21,15 +18,15 @@ type Copy struct {
 	State       CopyState
 }
 
-// CopyState says how a Copy relates to the group's local offset, which is its offset in this
-// cluster. The local offset does not expire until the copy is released.
+// CopyState says how a Copy relates to the group's local offset. The local offset does not expire until the copied offset is
+// released.
 type CopyState int8
 
 // The numbers are stored in the log.
 const (
 	CopyCurrent  CopyState = iota // the local offset is up to date; only a change in the source replaces it
 	CopyDue                       // the source's offset has yet to replace the local offset
-	CopyInDrill                   // a fail-over drill may change the local offset or delete the group; the copy stays
+	CopyInDrill                   // a drill may change the local offset or delete the group; the copied offset stays
 	CopyReleased                  // the topic no longer follows the source, and the local offset can expire
 )
 
@@ -51,7 +48,7 @@ func (s *CopiedSettings) Equal(other *CopiedSettings) bool {
 	return maps.Equal(s.Values, other.Values) && slices.Equal(s.Kept, other.Kept)
 }
 
-// What copies take in memory, in bytes, without strings. TestMemorySize compares the numbers with the heap.
+// What copied offsets take in memory, in bytes, without strings. TestMemorySize compares the numbers with the heap.
 const (
 	copyTopicBytes   = 800
 	copyBytes        = 80
@@ -67,7 +64,7 @@ func (s *CopiedSettings) memory() (n memorySize) {
 	for name, value := range s.Values {
 		n += copySettingBytes + memorySize(len(name)+len(value))
 	}
-	return n + copyTopicBytes // like a topic's copies, the settings need a map of their own
+	return n + copyTopicBytes // like a topic's copied offsets, the settings need a map of their own
 }
 
 // copies holds the copied offsets and settings of one group. The zero value is empty.
@@ -75,16 +72,14 @@ type copies struct {
 	topics   map[string]map[int32]Copy
 	settings map[string]*CopiedSettings // by mirror
 	memory   memorySize
-	writing  int32  // counts the writes of copies to __consumer_offsets that are under way
+	writing  int32  // counts the writes of copied offsets to __consumer_offsets that are under way
 	revision uint32 // grows whenever the result of copyLabels may change
 }
 
-// The coordinator has an index that finds groups by "labels", most of which are names of topics. copiedLabel finds all groups that
-// have copies. No topic can have this name.
+// copiedLabel finds all groups that have copied offsets or settings. No topic can have this name.
 const copiedLabel = "copied groups"
 
-// copyLabels returns the names under which the coordinator's index finds a group with copies: copiedLabel and
-// the copies' topics.
+// copyLabels returns the labels of a group with copied offsets: copiedLabel and the topics of those offsets.
 func (c *copies) copyLabels() []string {
 	if len(c.topics)+len(c.settings) == 0 {
 		return nil
@@ -99,7 +94,7 @@ func (c *copies) get(tp protocol.TopicPartition) (Copy, bool) {
 	return found, exists
 }
 
-// preventsExpiry reports whether a copy keeps the offset of a partition from expiring.
+// preventsExpiry reports whether a copied offset keeps the offset of a partition from expiring.
 func (c *copies) preventsExpiry(tp protocol.TopicPartition) bool {
 	found, exists := c.get(tp)
 	return exists && found.State != CopyReleased
@@ -149,7 +144,7 @@ func (c *copies) putSettings(mirror string, next *CopiedSettings) {
 	c.settings[mirror] = next
 }
 
-// all returns the copies of all partitions. The caller owns the result.
+// all returns the copied offsets of all partitions. The caller owns the result.
 func (c *copies) all() map[protocol.TopicPartition]Copy {
 	all := map[protocol.TopicPartition]Copy{}
 	for topic, partitions := range c.topics {
@@ -160,12 +155,12 @@ func (c *copies) all() map[protocol.TopicPartition]Copy {
 	return all
 }
 
-// hidden reports whether the group has nothing but copies. For clients it does not exist.
+// hidden reports whether the group has nothing but copied offsets and settings. For clients it does not exist.
 func (g *group) hidden() bool {
 	return g.membership == (noMembership{}) && g.offsets.empty() && !g.copies.empty()
 }
 
-// dropCopy removes the copy of a partition if it has one, and adds the tombstone to t.
+// dropCopy removes the copied offset of a partition if it has one, and adds the tombstone to t.
 func (g *group) dropCopy(tp protocol.TopicPartition, t *tombstones) {
 	if _, exists := g.copies.get(tp); exists {
 		g.copies.remove(tp)
@@ -173,8 +168,8 @@ func (g *group) dropCopy(tp protocol.TopicPartition, t *tombstones) {
 	}
 }
 
-// dropCopiesUnlessInDrill removes the copies of a group that is being deleted. Copies in a drill stay, because the end of the
-// drill restores the offsets from them. If any stay, the copied settings stay too.
+// dropCopiesUnlessInDrill removes the copied offsets of a group that is being deleted. Those in a drill stay, because the end
+// of the drill restores the local offsets from them. If any stay, the copied settings stay too.
 func (g *group) dropCopiesUnlessInDrill(t *tombstones) {
 	for tp, found := range g.copies.all() {
 		if found.State != CopyInDrill {

@@ -6,16 +6,16 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A mirror stores a Copy of a group's offset in the source cluster, beside the group's local offset in this cluster. The copy keeps
-// the local offset from expiring. The mirror releases the copy to end that: it deletes the copy, or sets its State to CopyReleased
-// when the topic is no longer mirrored. This file makes the retention time of the local offset begin anew at the release.
+// A mirror releases a copied offset so that the local offset can expire again: it deletes the copied offset, or sets its State to
+// CopyReleased when the topic is no longer mirrored. This file makes the retention time of the local offset begin anew at the
+// release.
 
-// releasesCopy reports whether a change releases a copy that has so far kept the local offset from expiring.
+// releasesCopy reports whether a change releases a copied offset that has so far kept the local offset from expiring.
 func (g *group) releasesCopy(change *CopyChange) bool {
 	return (change.Action == ForgetCopy || change.State == CopyReleased) && g.copies.preventsExpiry(change.TopicPartition)
 }
 
-// prepareRelease handles a change that releases a copy, and returns the change to write.
+// prepareRelease handles a change that releases a copied offset, and returns the change to write.
 //
 // The local offset may be so old that it would expire at once after the release. The write therefore commits it again, which
 // restarts its retention. Kafka respects the new commit time too, if it becomes the coordinator.
@@ -32,19 +32,19 @@ func (g *group) prepareRelease(w *copyWrite, change CopyChange) CopyChange {
 	return change
 }
 
-// postponeRelease returns a change that keeps the present copy unreleased. The caller of the write gets no error. A later round
-// of the mirror finds the unreleased copy, and can release it then.
+// postponeRelease returns a change that keeps the present copied offset unreleased. The caller of the write gets no error. A later
+// round of the mirror finds the unreleased copied offset, and can release it then.
 //
-// The change also marks the copy as CopyDue: the source's offset has yet to replace the local one. That matters if mirroring resumes
-// before the release, because the group may have moved its local offset by then.
+// The change also marks the copied offset as CopyDue: the source's offset has yet to replace the local one. That matters if
+// mirroring resumes before the release, because the group may have moved its local offset by then.
 func (g *group) postponeRelease(tp protocol.TopicPartition) CopyChange {
 	kept, _ := g.copies.get(tp)
 	kept.State = CopyDue
 	return CopyChange{TopicPartition: tp, Copy: kept, Action: RememberCopy}
 }
 
-// resetEmptySince handles a write that releases a copy of an empty classic group. Committing again is not enough for such a group,
-// because its retention period begins when it became empty. So that time, c.stateMS, is set to now.
+// resetEmptySince handles a write that releases a copied offset of an empty classic group. Committing again is not enough for such
+// a group, because its retention period begins when it became empty. So that time, c.stateMS, is set to now.
 func (g *group) resetEmptySince(now time.Time, w *copyWrite) {
 	c, isClassic := g.membership.(*classicMembership)
 	if !isClassic || c.state != Empty {

@@ -9,19 +9,15 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A mirror copies topics and the offsets of groups from another cluster, the source. Beside a group's own offsets, the coordinator
-// stores a Copy of each offset as the mirror last saw it in the source. From that the mirror can tell in which cluster an offset
-// has changed since. For a "queue", which is a share group, the coordinator also stores the source's settings.
-//
-// This file has the methods through which mirrors read and write these copies. Errors are those of FetchOffsets, unless a method
-// names others.
+// This file has the methods through which mirrors read and write copied offsets and settings. Errors are those of FetchOffsets,
+// unless a method names others.
 
 // Copied has what mirrors have stored about a group, and the group's state in this cluster.
 type Copied struct {
 	Offsets  map[protocol.TopicPartition]Copy
 	Settings map[string]*CopiedSettings // by mirror
 
-	Exists     bool // clients see the group; they do not see one that has only copies
+	Exists     bool // clients see the group, so it is not hidden
 	Queue      bool
 	HasMembers bool
 	HadMembers bool     // it has members now, or had some in this cluster; false for a queue
@@ -51,8 +47,8 @@ func (c *Coordinator) Copied(group string) (Copied, error) {
 	}, nil
 }
 
-// CopiedGroups returns the groups that have copies, by partition of __consumer_offsets. Every
-// partition that this broker serves has an entry, even if it has no such group.
+// CopiedGroups returns the groups that have copied offsets, by partition of __consumer_offsets. Every partition that this
+// broker serves has an entry, even if it has no such group.
 func (c *Coordinator) CopiedGroups() map[int32][]string {
 	groups := map[int32][]string{}
 	for number, p := range c.groups.Partitions() {
@@ -60,7 +56,7 @@ func (c *Coordinator) CopiedGroups() map[int32][]string {
 			continue
 		}
 		var names []string
-		for _, e := range p.Labeled(copiedLabel) { // an index of the groups that have copies
+		for _, e := range p.Labeled(copiedLabel) {
 			names = append(names, e.Key)
 		}
 		if !p.Resigned() { // if the leadership has ended meanwhile, the list may be incomplete
@@ -70,10 +66,10 @@ func (c *Coordinator) CopiedGroups() map[int32][]string {
 	return groups
 }
 
-// WriteCopies changes copies, and waits until the changes are durable. It creates the group if
-// necessary. After an error, some of the changes may have been made. It can also return the errors
-// of CommitOffsets. A change that also commits its offset for the group (CommitCopy) can fail with
-// kerr.NonEmptyGroup or ErrShareGroup. WriteCopies sorts changes in place, by partition.
+// WriteCopies changes copied offsets, and waits until the changes are durable. It creates the group if necessary. After an
+// error, some of the changes may have been made. It can also return the errors of CommitOffsets. A change that also commits its
+// offset for the group (CommitCopy) can fail with kerr.NonEmptyGroup or ErrShareGroup. WriteCopies sorts changes in place, by
+// partition.
 func (c *Coordinator) WriteCopies(ctx context.Context, group string, changes []CopyChange) (err error) {
 	slices.SortFunc(changes, func(a, b CopyChange) int { return a.TopicPartition.Compare(b.TopicPartition) })
 	for len(changes) > 0 {
@@ -112,8 +108,8 @@ func (c *Coordinator) submitAndWait(ctx context.Context, group string, w *copyWr
 	result := make(chan error, 1)
 	w.done = func(err error) { result <- err }
 	var fx effects
-	g, now := e.Begin()           // locks the group
-	g.beginCopyWrite(now, w, &fx) // only adds the write to fx
-	e.End(&fx)                    // unlocks the group, and starts the write
+	g, now := e.Begin()
+	g.beginCopyWrite(now, w, &fx)
+	e.End(&fx)
 	return async.Result(ctx, result)
 }

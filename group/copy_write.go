@@ -10,16 +10,13 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file writes copies. A Copy is the offset that a mirror has last seen for a group's partition in its source cluster. It is stored
-// beside the "local offset", which is the group's committed offset in this cluster. The copy's State says, for example, whether the
-// local offset is up to date.
+// This file writes copied offsets. A copied offset keeps the local offset from expiring, until the mirror releases it
+// (copy_release.go).
 //
-// A copy keeps the local offset from expiring, until the mirror "releases" the copy. The offset's retention time then begins anew.
-//
-// The group does no I/O, but leaves it to the coordinator through fx. beginCopyWrite checks the changes, and has them written with
-// fx.Write(w). When that write has ended, copiesWritten applies it to the group, and has the result reported with fx.Do(w).
+// beginCopyWrite checks the changes, and has them written with fx.Write(w). When that write has ended, copiesWritten applies it to the
+// group, and has the result reported with fx.Do(w).
 
-// CopyChange changes the copy of one partition.
+// CopyChange changes the copied offset of one partition.
 type CopyChange struct {
 	protocol.TopicPartition
 	Copy   // the new Offset, LeaderEpoch, Metadata and State; ForgetCopy needs none
@@ -29,14 +26,13 @@ type CopyChange struct {
 // CopyAction says what a CopyChange does.
 type CopyAction int8
 
-// The actions.
 const (
-	RememberCopy CopyAction = iota // store the copy
-	CommitCopy                     // store the copy and commit its offset; if the copy has no offset, delete the local offset
-	ForgetCopy                     // delete the copy
+	RememberCopy CopyAction = iota // store the copied offset
+	CommitCopy                     // store the copied offset, and commit it; if the source has none, delete the local offset
+	ForgetCopy                     // delete the copied offset
 )
 
-// bytesInBatch is an upper bound of the size of two records: the copy, and a possible tombstone for the local offset.
+// bytesInBatch is an upper bound of the size of two records: the copied offset, and a possible tombstone for the local offset.
 // copyWrite.Size counts the record of a committed offset separately.
 func (c *CopyChange) bytesInBatch(group string) int {
 	return 2 * (recordOverhead + len(group) + len(c.Topic) + len(c.Metadata))
@@ -45,8 +41,8 @@ func (c *CopyChange) bytesInBatch(group string) int {
 func (c *CopyChange) commitsOffset() bool { return c.Action == CommitCopy && c.Offset >= 0 }
 func (c *CopyChange) deletesOffset() bool { return c.Action == CommitCopy && c.Offset < 0 }
 
-// copyWrite writes copies and their offsets in one batch, so that a crash cannot leave one without
-// the other. The group's copies and offsets change only when the write is durable.
+// copyWrite writes copied offsets and local offsets in one batch, so that a crash cannot leave one without the other. Both
+// change in memory only when the write is durable.
 type copyWrite struct {
 	commit   Commit // the offsets of CommitCopy changes, and local offsets that are committed again to restart their retention
 	changes  []CopyChange
@@ -96,7 +92,8 @@ func (g *group) addCopyChange(w *copyWrite, change CopyChange) error {
 		value := OffsetValue{Offset: change.Offset, LeaderEpoch: change.LeaderEpoch, Metadata: change.Metadata}
 		w.commit.add(change.TopicPartition, value)
 	case g.releasesCopy(&change):
-		// Add the local offset to w.commit, to restart its retention. If that must wait, the returned change keeps the copy unreleased.
+		// Add the local offset to w.commit, to restart its retention. If that must wait, the returned change keeps the copied offset
+		// unreleased.
 		change = g.prepareRelease(w, change)
 	}
 	w.changes = append(w.changes, change)

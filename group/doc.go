@@ -9,7 +9,8 @@
 //     one (classic*.go), the consumer protocol (consumer*.go), that of share groups (share*.go), or
 //     that of streams groups (streams*.go).
 //
-// A group also stores the offsets and settings that a mirror has copied from another cluster (cop*.go).
+// A group also stores its offsets and settings as a mirror has last seen them in the source (cop*.go). These "copied offsets"
+// lie beside its "local" ones. A group that has nothing else is "hidden" from clients.
 //
 // The group asks its membership whether a client may commit, and whether a topic is subscribed.
 // Each request or timer is one step of the state machine. A step returns writes to the log (write.go), and actions such as
@@ -19,4 +20,20 @@
 // The membership of a classic group is stored in one record. The other kinds have records for each member, which a journal writes
 // in order (journal.go). Work that is too long for a step runs in a goroutine (background.go). Consumer groups and streams groups
 // move their members towards the target assignment by the same rules (reconciler*.go).
+//
+// # Words
+//
+// Packages mirror and share define the words of mirrors and queues, and package coordinator defines steps, entries and labels.
+//
+//   - A classic group uses JoinGroup and SyncGroup, and one of its members computes the assignments.
+//   - In a consumer group (KIP-848), the coordinator computes them. Such a group can still have classic members.
+//   - A streams group (KIP-1071) runs an application of Kafka Streams. Each member is a thread of an instance, which is a process.
+//   - A topology says which topics such an application reads and needs. It consists of subtopologies. A task is the work of a
+//     subtopology on one partition of its inputs. The layout has the tasks and internal topics that follow from the cluster's topics.
+//   - An item is what a member is assigned: a partition or a task. A chunk has the items of one topic or subtopology.
+//   - A member's profile is what it has said about itself. Its target is the assignment that it should reach. Its progress is its
+//     epoch, its present items, and those that it has yet to revoke.
+//   - A pattern is a regular expression to which members subscribe. To resolve it is to find the topics that match.
+//   - A state is what the share coordinator stores for one partition of a share group.
+//   - A job is a piece of the coordinator's work, such as a run of an assignor or a change of states. It is no record of a queue.
 package group

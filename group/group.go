@@ -7,19 +7,15 @@ import (
 	"github.com/gracchus-mq/gracchus/coordinator"
 )
 
-// group is one group: its committed offsets and its membership. The membership has the members and
-// the rules of one protocol: classic, consumer, share or streams. It is replaced when the group
-// changes its protocol, and the offsets stay.
-//
-// A group is a state machine without I/O; see coordinator.StateMachine. Each step adds its effects,
-// such as writes to __consumer_offsets and responses, to fx. The coordinator carries them out.
+// group is one group: its committed offsets and its membership. The membership is replaced when the group changes its protocol,
+// and the offsets stay.
 type group struct {
 	id     string
 	limits *Limits
 
 	offsets    offsets
 	committers Committers // since the last call of TakeProgress
-	copies     copies     // the group's offsets in another cluster, as a mirror has copied them
+	copies     copies     // the copied offsets and settings
 	membership membership // never nil
 	dead       bool       // the group was deleted, or moved to another coordinator
 	resigned   bool       // the group has moved to another coordinator; dead is then set too
@@ -29,7 +25,6 @@ type group struct {
 	freeMemory freeMemory // how many more bytes of memory the group may take in this step
 }
 
-// newGroup returns a group without members and offsets.
 func newGroup(id string, limits *Limits) *group {
 	return &group{id: id, limits: limits, membership: noMembership{}, freeMemory: math.MaxInt}
 }
@@ -50,7 +45,7 @@ func (g *group) setMembership(now time.Time, next membership, fx *effects) {
 func (g *group) setJournaledMembership(next membership, addToJournal func(key, value []byte), fx *effects) {
 	g.membership.close(errRebalancing, fx)
 	for _, key := range g.takeRecordKeys() {
-		addToJournal(key, nil) // a nil value is a tombstone
+		addToJournal(key, nil)
 	}
 	g.membership = next
 }
@@ -82,7 +77,7 @@ func (g *group) Loaded(now time.Time, fx *effects) {
 		g.leftovers = nil
 	}
 	g.membership.loaded(now, fx)
-	g.maybeDowngrade(now, fx) // turns a consumer group into a classic one, if only classic members are left
+	g.maybeDowngrade(now, fx)
 }
 
 // Written is the step after a write has ended. base is the first offset of the batch that has the write.
@@ -117,8 +112,7 @@ func (g *group) keepKeysIfDeletionFailed(w *tombstones, err error) {
 
 func (g *group) Tick(now time.Time, fx *effects) {
 	g.membership.tick(now, fx)
-	// A reconcilingMembership is that of a consumer group or a streams group. Such groups commit their old offsets again from time to
-	// time, to keep them from expiring.
+	// Consumer groups and streams groups commit their old offsets again from time to time, to keep them from expiring.
 	if m, ok := g.membership.(reconcilingMembership); ok && m.beginRenewal(now) {
 		g.renewOffsets(now, fx)
 	}
@@ -142,7 +136,6 @@ func (g *group) Dead() bool                     { return g.dead }
 func (g *group) Usage() coordinator.Usage       { return coordinator.Usage{Bytes: int(g.size())} }
 func (g *group) SetRoom(free coordinator.Usage) { g.freeMemory = freeMemory(free.Bytes) }
 
-// size is what the group takes in memory.
 func (g *group) size() memorySize {
 	return groupBytes + memorySize(len(g.id)) + g.offsets.size() + g.copies.memory + g.membership.size()
 }

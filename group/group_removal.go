@@ -7,9 +7,6 @@ import (
 )
 
 // This file removes whole groups. A removal changes the memory at once, and writes tombstones to the log.
-//
-// Besides its own offsets, a group can have "copies" (g.copies): offsets and settings that a mirror has fetched from another cluster
-// and stored here. A group that has nothing but copies is hidden: it stays in memory, but for clients it does not exist.
 
 // delete deletes a group without members, with all its offsets.
 func (g *group) delete(now time.Time, fx *effects) error {
@@ -32,8 +29,8 @@ func (g *group) delete(now time.Time, fx *effects) error {
 	return kerr.NonEmptyGroup
 }
 
-// erase carries out an operator's deletion of a group without members. It removes the offsets, and the copies that are not in a drill.
-// A drill is a test of a fail-over, and needs its copies to restore the offsets when it ends.
+// erase carries out an operator's deletion of a group without members. It removes the offsets, and the copied offsets that are not in
+// a drill. A drill needs them to restore the offsets when it ends.
 //
 // response runs when the tombstones are written. It must be nil for a group that may have no records, because nothing is written then.
 func (g *group) erase(now time.Time, response durableResponse, fx *effects) {
@@ -43,8 +40,8 @@ func (g *group) erase(now time.Time, response durableResponse, fx *effects) {
 	g.end(t, fx)
 }
 
-// end ends a group without members. The group becomes Dead, or hidden if it still has copies. end writes the tombstones t, and adds
-// those for the records of g.membership, the part of the group that keeps its members and assignments.
+// end ends a group without members. The group becomes Dead, or hidden if it still has copied offsets. end writes the tombstones t,
+// and adds those for the records of g.membership.
 func (g *group) end(t *tombstones, fx *effects) {
 	t.membershipKeys = g.takeRecordKeys()
 	g.dead = g.copies.empty()
@@ -56,8 +53,8 @@ func (g *group) end(t *tombstones, fx *effects) {
 	}
 }
 
-// endIfUnused ends a group that has neither a membership nor offsets. Such a group was created only
-// for a mirror's copies or for a request that was then refused.
+// endIfUnused ends a group that has neither a membership nor offsets. Such a group was created only for a mirror's copied
+// offsets or for a request that was then refused.
 func (g *group) endIfUnused(now time.Time, fx *effects) {
 	if g.membership == (noMembership{}) {
 		g.removeOffsets(now, nil, fx) // removes no offset, but ends the group if it has none

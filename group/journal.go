@@ -19,8 +19,7 @@ const (
 	journalRecordBytes = 64
 )
 
-// journal writes the records of a consumer, share or streams group to __consumer_offsets. The group is a state machine, and a
-// "step" is its handling of one event. A step does no I/O: it adds its writes (fx.Write) and responses (fx.Do) to its effects.
+// journal writes the records of a consumer, share or streams group to __consumer_offsets.
 //
 // A step changes the state in memory at once, and adds its records to the journal. The journal has
 // at most one write under way, and retries it until it succeeds. The log therefore never has a

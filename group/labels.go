@@ -5,11 +5,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
-// The coordinator has an index that finds groups by labels, most of which are names of topics. When a topic changes, the coordinator
-// therefore need not visit all groups.
-
-// labels returns the names under which coordinator.Index lists the group: the topics about which it
-// has stored something. That includes g.copies, the offsets that a mirror has copied from another cluster.
+// labels returns the names under which coordinator.Index lists the group: the topics about which it has stored something,
+// including copied offsets.
 func (g *group) labels() []string {
 	labels := g.offsets.topics()
 	if s, isShare := g.membership.(*shareMembership); isShare {
@@ -25,7 +22,7 @@ func (g *group) labels() []string {
 const shareLabel = "share groups"
 
 // shareLabels returns the labels of a share group: shareLabel, the topics whose creation it waits for, and the topics in which it
-// has "states". A state is the group's progress in one partition, which the share coordinator stores.
+// has states.
 //
 // If one of the topics with states no longer exists, the result also has the wildcard coordinator.EveryTopic. That happens, for
 // example, if the group was loaded after the deletion. No later change will name the deleted topic, so the group
@@ -42,8 +39,8 @@ func (states *shareStates) shareLabels(env *Environment) []string {
 	return labels
 }
 
-// labelRevision changes whenever the result of g.labels may have changed, so that the index knows when to call it again.
-// The result combines the counters of changes of the group's offsets, its copies and its share states.
+// labelRevision changes whenever the result of g.labels may have changed, so that the index knows when to call it again. The
+// result combines the counters of changes of the group's offsets, its copied offsets and its share states.
 func (g *group) labelRevision() uint64 {
 	low := g.offsets.topicRevision + g.copies.revision // both only grow, so a change of either changes the sum
 	var high uint32

@@ -13,9 +13,6 @@ import (
 // loader builds the groups of a partition of __consumer_offsets from its records. It keeps only the
 // current state: deleted groups and offsets are dropped at once. The coordinator calls Add for each record and EndTransaction for
 // each transaction marker, in the order of the log, and then Finish.
-//
-// A group has offsets and a "membership": its members and their assignments. A membership is of one kind, which is classic,
-// consumer, share or streams.
 type loader struct {
 	limits *Limits
 
@@ -29,7 +26,7 @@ type loader struct {
 // storedGroup is a group as it is in the log.
 type storedGroup struct {
 	offsets    offsetTable
-	copies     copies           // what a mirror has last seen of the group's offsets and settings in its source cluster
+	copies     copies           // the copied offsets and settings
 	membership storedMembership // nil if the log has none
 	kind       Type             // of the membership
 	// leftovers are the keys of records whose membership was later replaced by one of another kind. For example, Kafka 3.9 may have
@@ -70,7 +67,7 @@ func (l *loader) Add(r coordinator.Record) error {
 		return err
 	case k.isOffset():
 		return l.addOffset(r, k)
-	case k.version == keyCopy: // an offset that a mirror has copied from its source cluster
+	case k.version == keyCopy:
 		return l.addCopy(r, k)
 	case k.version == keyCopiedSettings:
 		return l.addCopiedSettings(r, k)

@@ -50,8 +50,6 @@ func (t Type) String() string { return [...]string{"classic", "consumer", "share
 // membership is the part of a group that depends on the group protocol: who the members are, and
 // what they are assigned. It knows nothing of offsets. Like its group, it is a pure state machine.
 //
-// A "step" is one call that handles an event. It adds writes and responses to fx, which the coordinator carries out afterwards.
-//
 // The interface has no methods for the requests of a protocol, such as JoinGroup. The handler of such a request checks the type
 // of the group's membership. The handler can replace a membership of another protocol that has no members; see group.join.
 type membership interface {

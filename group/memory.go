@@ -1,7 +1,7 @@
 package group
 
 // This file estimates the memory of groups, so that the coordinator can refuse requests that would exceed
-// gracchus.group.memory.bytes. A membership is the part of a group that has its members and their assignments.
+// gracchus.group.memory.bytes.
 
 // The memory that the parts of a group take, in bytes, without strings and metadata. TestMemorySize
 // compares the numbers with the heap.
@@ -40,7 +40,6 @@ func (free freeMemory) admitGrowth(n memorySize, fx *effects) bool {
 	return false
 }
 
-// protocolsSize is what the protocols of a member take.
 func protocolsSize(protocols []Protocol) (n memorySize) {
 	for _, p := range protocols {
 		n += protocolBytes + memorySize(len(p.Name)+len(p.Metadata))

@@ -24,7 +24,7 @@ func (c *Coordinator) WriteMetrics(w *metrics.Writer) {
 	offsets := 0
 	for e := range c.groups.Entries() {
 		g := e.Lock()
-		if g.hidden() { // clients do not see this group: it only stores data for a mirror, which copies from another cluster
+		if g.hidden() {
 			e.Unlock()
 			continue
 		}

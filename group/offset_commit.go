@@ -8,9 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A commit takes two steps. group.commit checks it, records it as pending (beginCommit), and asks for a write to the log.
-// When that write has ended, commitWritten stores the offsets in memory. The group does no I/O itself: it adds writes and
-// responses to fx, and the caller carries them out.
+// A commit takes two steps. group.commit checks it, records it as pending (beginCommit), and asks for a write to the log. When
+// that write has ended, commitWritten stores the offsets in memory.
 
 // Commit is an OffsetCommit or TxnOffsetCommit request, without the partitions that do not exist.
 // The coordinator owns it until it calls done.
@@ -63,8 +62,8 @@ func (o *CommitOffset) TopicPartition() protocol.TopicPartition {
 	return protocol.TopicPartition{Topic: o.Topic, Partition: o.Partition}
 }
 
-// add adds an offset that gets the time of the commit, and the usual retention. It is used when a mirror copies an offset from
-// another cluster, and when the release of such a copy commits the local offset again.
+// add adds an offset that gets the time of the commit, and the usual retention. It is used when a mirror copies an offset, and
+// when the release of a copied offset commits the local offset again.
 func (c *Commit) add(tp protocol.TopicPartition, v OffsetValue) {
 	c.Offsets = append(c.Offsets, CommitOffset{
 		Topic:       tp.Topic,
@@ -90,7 +89,7 @@ func (c *Commit) fail(err error) {
 func (g *group) commit(now time.Time, c *Commit, fx *effects) {
 	if err := g.checkCommit(c, fx); err != nil {
 		c.fail(err)
-		fx.Do(c.asResponse()) // the response calls c.done
+		fx.Do(c.asResponse())
 		return
 	}
 	g.membership.commitAccepted(now, c)

@@ -10,8 +10,6 @@ import (
 )
 
 // This file removes committed offsets. A removal changes the memory at once, and writes tombstones to the log.
-//
-// Beside its own offsets, a group can have copies (g.copies): its offsets in another cluster, as a mirror has last seen them.
 
 // expireOffsets removes the offsets whose retention is over (KIP-211), and returns how many. If
 // the group has no members, it is deleted with its last offset.
@@ -68,7 +66,8 @@ func (g *group) writeRemoval(t *tombstones, fx *effects) {
 	}
 }
 
-// removeFromMemory removes the partitions' offsets and copies from memory, and returns the tombstones that the log needs.
+// removeFromMemory removes the partitions' offsets and copied offsets from memory, and returns the tombstones that the log
+// needs.
 func (g *group) removeFromMemory(now time.Time, partitions []protocol.TopicPartition) *tombstones {
 	t := &tombstones{groupID: g.id, timeMS: now.UnixMilli()}
 	// Go backwards for speed. The offsets of a topic are a sorted slice, and removing its last element moves no other element.
@@ -76,7 +75,7 @@ func (g *group) removeFromMemory(now time.Time, partitions []protocol.TopicParti
 		if g.offsets.remove(tp) {
 			t.offsets = append(t.offsets, tp)
 		}
-		// During a drill (a test of a fail-over) a copy stays, because the end of the drill restores the offset from it.
+		// During a drill a copied offset stays, because the end of the drill restores the offset from it.
 		if found, exists := g.copies.get(tp); exists && found.State != CopyInDrill {
 			g.dropCopy(tp, t)
 		}
@@ -94,7 +93,7 @@ type OffsetDeletion struct {
 // error if an offset does not exist.
 func (g *group) deleteOffsets(now time.Time, list []OffsetDeletion, fx *effects) error {
 	switch s := g.status(); {
-	case s.state == Dead, s.kind == Share, g.hidden(): // a hidden group has nothing but copies
+	case s.state == Dead, s.kind == Share, g.hidden():
 		return kerr.GroupIDNotFound
 	case s.state != Empty && s.protocolType != consumerProtocolType && s.kind != Streams:
 		// The members are not consumers, so the coordinator cannot tell which topics they use.

@@ -13,7 +13,7 @@ func (c *Coordinator) AllOffsets() iter.Seq2[string, CommittedOffset] {
 		var offsets []CommittedOffset
 		sorted := slices.SortedFunc(c.groups.Entries(), func(a, b *groupEntry) int { return cmp.Compare(a.Key, b.Key) })
 		for _, e := range sorted {
-			offsets = e.Lock().appendOffsets(offsets[:0]) // Lock returns the locked group
+			offsets = e.Lock().appendOffsets(offsets[:0])
 			e.Unlock()
 			slices.SortFunc(offsets, func(a, b CommittedOffset) int { return a.TopicPartition.Compare(b.TopicPartition) })
 			for _, o := range offsets {

@@ -27,7 +27,6 @@ func (c *Coordinator) CommitOffsets(r *Commit, done func()) {
 		done()
 		return
 	}
-	// e.Begin locks the group. g.commit adds the write of the offsets to fx. e.End unlocks the group and starts that write.
 	var fx effects
 	g, now := e.Begin()
 	g.commit(now, r, &fx)
@@ -93,7 +92,7 @@ func (c *Coordinator) FetchOffsets(dst []CommittedOffset, group string, partitio
 	if err != nil {
 		return dst, err
 	}
-	if e == nil { // the group does not exist
+	if e == nil {
 		for _, tp := range partitions {
 			dst = append(dst, CommittedOffset{TopicPartition: tp, OffsetValue: noOffset})
 		}
@@ -121,7 +120,7 @@ func (c *Coordinator) FetchAllOffsets(dst []CommittedOffset, group string) ([]Co
 	if err != nil {
 		return dst, err
 	}
-	if e == nil { // the group does not exist
+	if e == nil {
 		return dst, nil
 	}
 	g := e.Lock()

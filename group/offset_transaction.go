@@ -98,7 +98,7 @@ func (s *offsets) endTransaction(marker coordinator.Marker) (open bool) {
 		if marker.Commit {
 			s.committed.put(tp, o)
 		}
-		s.reviseTopicSet(tp.Topic) // records that the set of the group's topics may have changed
+		s.reviseTopicSet(tp.Topic)
 	}
 	if t.pendingCommits > 0 { // storeInTransaction applies the marker to those commits once they are written
 		t.markers = append(t.markers, marker)

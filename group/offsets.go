@@ -30,7 +30,6 @@ type storedOffset struct {
 	batchOffset int64
 }
 
-// size is what the offsets take in memory.
 func (s *offsets) size() memorySize { return s.committed.memory + s.transactionMemory }
 
 // empty reports whether there are no offsets of any kind.

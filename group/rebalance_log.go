@@ -9,9 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 )
 
-// This file writes the broker's log lines about rebalances. A group is a pure state machine, so it does not log. It returns
-// "actions", and the coordinator calls the method run of each. There, e.Key is the id of the group, and c.rebalances is the
-// rebalanceLog, which drops the lines beyond its rate limits.
+// This file writes the broker's log lines about rebalances. A step does not log, but returns these actions.
 
 // The reasons for a rebalance, and for the removal of a member.
 const (

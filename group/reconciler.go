@@ -12,13 +12,9 @@ import (
 // firstGroupEpoch is the epoch of a new group, as in Kafka. Its first assignment has epoch 2.
 const firstGroupEpoch = 1
 
-// reconciler is the part of a membership that consumer groups and streams groups have in common. A membership is the state
-// machine that has a group's members and assignments. It does no I/O: its methods take a parameter fx, to which they add
-// writes and other actions, such as log lines.
+// reconciler is the part of a membership that consumer groups and streams groups have in common.
 //
-// The coordinator computes a target assignment ("target") for each member, and each member moves
-// towards its target with its own heartbeats. An assignment consists of items of type T: partitions
-// or tasks. The members have the type M.
+// Each member, of type M, moves towards its target with its own heartbeats. T is the type of the items.
 //
 // Three epochs track the progress. The group epoch grows with each change that needs new targets.
 // The target epoch is the group epoch for which the targets were computed. A member's epoch is the
@@ -77,7 +73,6 @@ func (r *reconciler[T, M]) membershipConfig() *groupconfig.Membership {
 // addMember adds a member and starts its timers, except that of its session. It writes nothing.
 func (r *reconciler[T, M]) addMember(now time.Time, m M) {
 	r.members.insert(m)
-	// common returns the fields that the members of both kinds of group have.
 	if m.common().state == mustRevoke { // the member has items to give up
 		m.common().revokeDeadline = now.Add(m.revocationTimeout())
 	}
@@ -177,7 +172,7 @@ func (r *reconciler[T, M]) loaded(now time.Time, fx *effects) {
 		}
 	}
 	for _, key := range r.obsolete {
-		r.journal.add(key, nil) // a tombstone
+		r.journal.add(key, nil)
 	}
 	r.obsolete = nil
 	r.journal.flush(now, fx)

@@ -6,14 +6,10 @@ import (
 	"time"
 )
 
-// The reconciler is the part of a group's state machine that consumer groups and streams groups share. This file runs the assignor
-// for it, which computes a "target" assignment of items (partitions or tasks) for each member. One run is a "job".
+// This file runs the assignor of a consumer group or streams group. One run is a job.
 //
-// The state machine works in steps under the group's lock, and puts what the coordinator must do into fx. A small job runs within
-// the step of a heartbeat. A large one runs in the background, and the heartbeat waits (awaitJob). setTarget and completeTargets
-// store the result, and endJob continues the heartbeat.
-//
-// The "journal" numbers the records that the group writes. A response is sent when the records up to its position are durable.
+// A small job runs within the step of a heartbeat. A large one runs in the background, and the heartbeat waits (awaitJob).
+// setTarget and completeTargets store the result, and endJob continues the heartbeat.
 
 // maxInlineAssignment is the largest sum of members, topics and items for which the assignor
 // runs within a step. A larger group would hold its lock too long, and that would delay other groups too: the goroutine that

@@ -1,8 +1,6 @@
 package group
 
-// This file holds the records of a consumer group or streams group while they are loaded from __consumer_offsets. A reconciler is
-// what the two kinds have in common. A member has three records: its profile (what it has said about itself), its target assignment,
-// and its progress (its current assignment and epoch). T is the type of what is assigned: partitions or tasks.
+// This file holds the records of a consumer group or streams group while they are loaded from __consumer_offsets.
 
 // storedReconciler is a reconciler as it is in the log. Compaction may leave its records in any order. The profiles
 // of the members have the type P.
@@ -48,7 +46,7 @@ func (s *storedReconciler[T, P]) storeMember(key recordKey, m storedAssignee[T, 
 	s.members[string(key.member)] = m
 }
 
-// targetAndProgress builds a member's assignee from its records. An assignee is the part of a member that the reconciler uses.
+// targetAndProgress builds a member's assignee from its records.
 func (m *storedAssignee[T, P]) targetAndProgress(id string) assignee[T] {
 	a := newAssignee[T](id)
 	a.target = m.target

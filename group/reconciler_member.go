@@ -4,9 +4,8 @@ import (
 	"time"
 )
 
-// In consumer groups (KIP-848) and streams groups (KIP-1071), the coordinator computes a "target" assignment for each member. The
-// member moves towards it with its heartbeats: it first revokes what is not in the target, and then gets the target's epoch. This
-// file has the state of a member that both kinds of groups share. An assigned "item" is a partition or a task. T is the type of its id.
+// This file has the state of a member that consumer groups and streams groups share. The member moves towards its target with its
+// heartbeats: it first revokes what is not in the target, and then gets the target's epoch.
 
 // The epochs with which a member joins and leaves.
 const (
@@ -44,7 +43,7 @@ type memberRules interface {
 	// memory estimates the member's memory, without its items.
 	memory() memorySize
 
-	// These encode the member's three records in __consumer_offsets: what it has said about itself, its target, and its progress.
+	// These encode the member's three records in __consumer_offsets: its profile, its target, and its progress.
 	encodeProfile() []byte
 	encodeTarget() []byte
 	encodeProgress() []byte
@@ -92,7 +91,6 @@ func (p *memberProgress[T]) eachNotIn(other *memberProgress[T], f func(T)) {
 	}
 }
 
-// newAssignee returns a member without an assignment.
 func newAssignee[T assignable[T]](id string) assignee[T] {
 	return assignee[T]{id: id, memberProgress: memberProgress[T]{previousEpoch: -1}}
 }

@@ -4,8 +4,7 @@ import (
 	"iter"
 )
 
-// In a consumer group or streams group, a client reports its member epoch and the items (partitions or tasks) that it owns. This file
-// compares such a report with the coordinator's own state of the member, an assignee. T is the type of an item's id.
+// This file compares what a client reports, its member epoch and its items, with the coordinator's own state of the member.
 
 // memberReport is what a request says about a member's progress.
 type memberReport[T assignable[T]] struct {

@@ -6,8 +6,7 @@ import (
 	"strings"
 )
 
-// This file keeps the members of a consumer group or streams group, and knows which of them holds each item: a partition or a task.
-// T is the type of an item, and M that of a member. member.common() returns the fields that all types of members share.
+// This file keeps the members of a consumer group or streams group, and knows which of them holds each item.
 
 // owners tracks which members hold each item. A member holds an item that
 // it is assigned or has yet to revoke.
@@ -53,8 +52,8 @@ func (s *reconcilingMembers[T, M]) contains(member M) bool {
 	return s.byID[member.common().id] == member
 }
 
-// uncountedProgress returns a progress (a current assignment with its epoch) that adds nothing to heldCount or to settled. It has no
-// items, and its state is an arbitrary one other than reconciled.
+// uncountedProgress returns a progress that adds nothing to heldCount or to settled. It has no items, and its state is an arbitrary
+// one other than reconciled.
 func (*reconcilingMembers[T, M]) uncountedProgress() memberProgress[T] {
 	return memberProgress[T]{state: awaitsRelease}
 }

@@ -5,11 +5,7 @@ import (
 )
 
 // A member of a consumer group or streams group moves towards its target assignment in steps, as in KIP-848. This file decides the
-// next step, and changes nothing. The assigned items, of type T, are partitions or tasks. A member is in one of three states:
-//
-//   - mustRevoke: it must give up items before it gets the next epoch.
-//   - awaitsRelease: it waits until other members give up items of its target.
-//   - reconciled: it has all of its target.
+// next step, and changes nothing.
 
 // nextProgress returns the next state of a member that has completed all earlier revocations. The
 // member must first revoke the items that are not in its target. Only then does it get the target

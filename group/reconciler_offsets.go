@@ -4,9 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// This file has the rules for the offsets of consumer groups and streams groups, whose common part is the type reconciler. Their
-// members have epochs in place of generations, and a commit carries the member's epoch in its field Generation. A "classic" member
-// still uses JoinGroup and SyncGroup.
+// This file has the rules for the offsets of consumer groups and streams groups. Their members have epochs in place of
+// generations, and a commit carries the member's epoch in its field Generation.
 
 // firstCommitWithEpoch is the first version of OffsetCommit that members with epochs may use.
 const firstCommitWithEpoch = 9

@@ -5,13 +5,9 @@ import (
 	"time"
 )
 
-// This file moves a member of a consumer group or streams group towards its target assignment. A
-// member's progress is its epoch, the items (partitions or tasks) that it is assigned, and the
-// items that it must revoke. Its state is "mustRevoke" until it has revoked them, and "reconciled" when it has its whole target.
+// This file moves a member of a consumer group or streams group towards its target assignment.
 //
-// T is the type of the items, and M that of the members. The method common returns the part of a member that both kinds of group
-// share. A memberReport is what a heartbeat says: the epoch that the client knows, and the items that it owns. The journal writes
-// the group's records to the log. The response to a member's heartbeat normally waits until that member's records are durable.
+// The response to a member's heartbeat normally waits until that member's records are durable.
 
 // staysUnchanged reports whether reconciling would leave the member as it is. Either it has not finished a
 // revocation, or it has nothing to revoke and nothing to receive.

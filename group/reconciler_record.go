@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// This file writes the records that consumer groups (KIP-848) and streams groups have in common. T is the type of the assigned items:
-// partitions or tasks. M is the type of the members.
+// This file writes the records that consumer groups and streams groups have in common.
 //
 // The group has two records: one with its epoch, and one with the epoch for which the target assignments were computed. Each member
-// has three: its profile (what it has said about itself), its target, and its progress (its current assignment and epoch).
+// has three: its profile, its target and its progress.
 
 // keyVersions has the key version of each kind of record. In __consumer_offsets, the version of a key identifies the kind.
 type keyVersions struct{ group, targetEpoch, profile, target, progress int16 }
@@ -80,7 +79,7 @@ func (j *memberJournal[T, M]) writeProgressLater(now time.Time, m M) {
 
 func (j *memberJournal[T, M]) deleteMember(id string) {
 	for _, key := range j.memberKeys(id) {
-		j.add(key, nil) // a tombstone
+		j.add(key, nil)
 	}
 }
 

@@ -32,9 +32,8 @@ func (c *Coordinator) getForHeartbeat(group string, epoch int32) (*groupEntry, e
 	return nil, errNoGroup(group) // a member leaves a group that does not exist
 }
 
-// heartbeatStep runs step with the group locked. step collects its effects, such as log writes and
-// responses, in fx, and e.End carries them out. fx comes from a pool, so that a heartbeat that changes
-// nothing allocates nothing.
+// heartbeatStep runs step with the group locked. fx comes from a pool, so that a heartbeat that changes nothing allocates
+// nothing.
 func (c *Coordinator) heartbeatStep(e *groupEntry, step func(g *group, now time.Time, fx *effects)) {
 	fx, _ := c.effects.Get().(*effects)
 	if fx == nil {
@@ -65,11 +64,9 @@ func errOtherKind(group string, wanted Type) error {
 	return apierror.New(kerr.GroupIDNotFound, "Group %s is not a %s group.", group, wanted)
 }
 
-// lockAs finds and locks a group, and returns its membership: the part of the group that depends on
-// its protocol. The membership must have the type T. kind names that type in the error message.
-// Unless there is an error, the caller must unlock the entry.
-// Errors are kerr.InvalidGroupID, CoordinatorNotAvailable, CoordinatorLoadInProgress,
-// NotCoordinator, GroupIDNotFound.
+// lockAs finds and locks a group, and returns its membership. The membership must have the type T. kind names that type in the
+// error message. Unless there is an error, the caller must unlock the entry. Errors are kerr.InvalidGroupID,
+// CoordinatorNotAvailable, CoordinatorLoadInProgress, NotCoordinator, GroupIDNotFound.
 func lockAs[T membership](c *Coordinator, group string, kind Type) (found T, e *groupEntry, err error) {
 	if group == "" {
 		return found, nil, kerr.InvalidGroupID

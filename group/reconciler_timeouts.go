@@ -6,7 +6,7 @@ import (
 )
 
 // This file finds the members of a consumer group or streams group that have timed out. Members have no timers of their own. The
-// group has one deadline, timeoutSearchAt, at which it searches all of them. M is the type of the members.
+// group has one deadline, timeoutSearchAt, at which it searches all of them.
 
 // searchPausePerMember × the number of members is the minimum time between two searches. Without it, a huge group whose members
 // time out one after the other would search all the time.

@@ -12,10 +12,9 @@ import (
 // The values use the flexible encoding (KIP-482). The last argument of the wire functions, true, selects it. In this encoding,
 // each structure ends with tagged fields: endStruct writes none, appendTag writes one with tag 0, and Tags(nil) skips them.
 //
-// newValue begins a value. Its argument is only an estimate of the size. A "chunk" of an assignment has the partitions of one topic.
+// newValue begins a value. Its argument is only an estimate of the size.
 
-// encodeConsumerProfile encodes what a member has said about itself. A member that uses the classic protocol has further fields,
-// which go into tag 0.
+// encodeConsumerProfile encodes a profile. A member that uses the classic protocol has further fields, which go into tag 0.
 func encodeConsumerProfile(p *memberProfile) []byte {
 	b := wire.AppendNullableString(newValue(int(p.size())), nilIfEmpty(p.instanceID), true)
 	b = wire.AppendNullableString(b, nilIfEmpty(p.rack), true)
@@ -122,7 +121,7 @@ func readConsumerProgress(f *wire.Reader) (p memberProgress[partitionID]) {
 	p.assigned = readAssignment(f, defaultEpoch)
 	p.revoking = readAssignment(f, defaultEpoch)
 	f.Tags(nil)
-	p.settleState() // corrects a state that does not agree with the partitions
+	p.settleState()
 	return p
 }
 

@@ -10,9 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// A "copy" is a group's offset, or its settings, as a mirror has seen them in its source cluster (see Copy).
-// This file encodes and decodes the records that store copies in __consumer_offsets. keyCopy and keyCopiedSettings
-// are the versions of their keys. Only Gracchus writes these records, and other coordinators skip them.
+// This file encodes and decodes the records that store copied offsets and settings in __consumer_offsets. keyCopy and
+// keyCopiedSettings are the versions of their keys. Only Gracchus writes these records, and other coordinators skip them.
 //
 // All values use the flexible encoding. Each structure therefore ends with an empty list of tagged fields, which endStruct writes
 // and r.Tags reads.
@@ -81,7 +80,7 @@ func parseCopiedSettings(value []byte) (*CopiedSettings, error) {
 	return s, nil
 }
 
-// addCopy applies a record of keyCopy while the coordinator loads its log. A tombstone deletes the copy.
+// addCopy applies a record of keyCopy while the coordinator loads its log. A tombstone deletes the copied offset.
 func (l *loader) addCopy(r coordinator.Record, key recordKey) error {
 	g := l.group(key.group)
 	defer l.removeIfEmpty(key.group, g)

@@ -35,7 +35,6 @@ var recordKinds = map[int16]string{
 	keyStreamsTarget:      "streams-target",
 	keyStreamsProgress:    "streams-assignment",
 
-	// A mirror has copied these from another cluster.
 	keyCopy:           "mirror-offset",
 	keyCopiedSettings: "mirror-settings",
 }
@@ -65,7 +64,7 @@ func DescribeRecord(key, value []byte) (describedKey, describedValue map[string]
 		describedKey["member"] = string(k.member)
 	}
 	switch {
-	case value == nil: // a tombstone
+	case value == nil:
 	case k.isOffset():
 		var v OffsetValue
 		v, err = parseOffsetValue(value)
@@ -78,7 +77,7 @@ func DescribeRecord(key, value []byte) (describedKey, describedValue map[string]
 		}
 	case k.isClassic():
 		describedValue, err = describeClassicValue(value)
-	case k.isCopy(): // an offset or settings that a mirror has copied from another cluster
+	case k.isCopy():
 		describedValue, err = describeCopyValue(k, value)
 	case k.isConsumer():
 		describedValue, err = describeConsumerValue(k.version, value)
@@ -133,8 +132,7 @@ func describeClassicAssignment(b []byte) (byTopic map[string][]int32, ok bool) {
 	return byTopic, !r.Failed()
 }
 
-// describeConsumerValue decodes a record of a consumer group (KIP-848). kind is the version of the record's key. A member's
-// profile is what it has said about itself, its target is the assignment that it should reach, and its progress is the present one.
+// describeConsumerValue decodes a record of a consumer group. kind is the version of the record's key.
 func describeConsumerValue(kind int16, value []byte) (described fields, err error) {
 	valueVersion, r := openValue(value)
 	switch kind {

@@ -13,7 +13,7 @@ func describeStreamsValue(k recordKey, value []byte) (fields, error) {
 	}
 	s := replayed.(*storedStreams)
 	m := s.members[string(k.member)] // used only for the records about a member
-	switch k.version {               // in __consumer_offsets, the version of the key is the type of the record
+	switch k.version {
 	case keyStreamsGroup:
 		g := &s.group
 		return fields{
@@ -72,7 +72,6 @@ func describeTasks(tasks taskSet) fields {
 	for role := range byRole {
 		byRole[role] = map[string][]int32{}
 	}
-	// numbersByChunk groups the tasks by role and subtopology. It yields the first task and all partition numbers of each group.
 	for first, partitions := range tasks.numbersByChunk() {
 		byRole[first.role][first.subtopology] = partitions
 	}

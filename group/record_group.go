@@ -55,7 +55,7 @@ func parseGroupMetadataValue(b []byte) (v groupMetadataValue, err error) {
 	for n := f.ArrayLen(minMemberBytes); n > 0 && !f.Failed(); n-- {
 		v.members = append(v.members, parseMemberMetadataValue(&f, version))
 	}
-	f.Tags(nil) // skips the tagged fields
+	f.Tags(nil)
 	if f.Failed() {
 		return groupMetadataValue{}, fmt.Errorf("value of a group, version %d, %d bytes: %w", version, len(b), errRecord)
 	}

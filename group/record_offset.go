@@ -44,7 +44,7 @@ func parseOffsetValue(b []byte) (v OffsetValue, err error) {
 	if version == offsetVersionWithExpiry {
 		v.ExpireMS = f.Int64()
 	}
-	f.Tags(nil) // skips the tagged fields of a flexible version
+	f.Tags(nil)
 	if f.Failed() {
 		return OffsetValue{}, fmt.Errorf("value of an offset, version %d, %d bytes: %w", version, len(b), errRecord)
 	}

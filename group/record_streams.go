@@ -7,8 +7,7 @@ import (
 )
 
 // This file encodes and decodes the values of a streams group's records in __consumer_offsets, in the format of Kafka 4.3. The
-// fields for static members and warm-up tasks are always written empty. The group has one value here, and each member has three: its
-// profile (what it has said about itself), its target assignment, and its progress (its current assignment).
+// fields for static members and warm-up tasks are always written empty.
 //
 // The values use Kafka's flexible encoding, in which each structure ends with tagged fields. endStruct writes that there are none,
 // and Tags(nil) skips them. newValue begins a value, and its argument is only an estimate of the size. To read an array, the reader
@@ -142,7 +141,7 @@ func appendTasks(b []byte, tasks taskSet, withEpochs bool) []byte {
 	for _, role := range [...]taskRole{active, standby} {
 		list := inRole(tasks, role)
 		b = wire.AppendArrayLen(b, list.chunkCount(), streamsIsFlexible)
-		for chunk := range list.chunks() { // a chunk has the tasks of one subtopology
+		for chunk := range list.chunks() {
 			b = wire.AppendString(b, chunk[0].id.subtopology, streamsIsFlexible)
 			b = appendChunk(b, chunk, withEpochs && role == active)
 		}
@@ -200,6 +199,6 @@ func readStreamsProgress(f *wire.Reader) (p memberProgress[task]) {
 	p.assigned = readTasks(f, defaultEpoch)
 	p.revoking = readTasks(f, defaultEpoch)
 	f.Tags(nil)
-	p.settleState() // corrects a state that is unknown, or that does not agree with the tasks
+	p.settleState()
 	return p
 }

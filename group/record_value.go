@@ -11,8 +11,6 @@ import (
 // This file has the encoders and decoders that the records of consumer groups, share groups and
 // streams groups have in common. Their values have version 0 and use the flexible encoding
 // (KIP-482). The argument true in the calls of package wire selects that encoding. A malformed value makes the wire.Reader fail.
-//
-// An item is what a group assigns to its members: a partition of a topic, or a task of a subtopology.
 
 // newValue returns a buffer with the given capacity that begins with the version, 0.
 func newValue(size int) []byte { return wire.AppendInt16(make([]byte, 0, size), 0) }

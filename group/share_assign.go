@@ -8,7 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file assigns partitions to the members of a share group (KIP-932). After the group epoch has grown, assign computes a target
+// This file assigns partitions to the members of a share group. After the group epoch has grown, assign computes a target
 // assignment for every member. reconcile gives a member its target at its next heartbeat. Both add records for __consumer_offsets
 // to s.journal.
 
@@ -17,8 +17,8 @@ func (s *shareMembership) assignmentDue(now time.Time, m *shareMember, interval 
 	if s.targetEpoch >= s.epoch { // the targets are up to date
 		return false
 	}
-	// A job queue (a group with Gracchus's settings for jobs) gives each member all partitions, unless it is too large for that.
-	// A new member then changes no other member's target, and need not wait.
+	// A job queue gives each member all partitions, unless it is too large for that. A new member then changes no other member's
+	// target, and need not wait.
 	membersGetAllPartitions := s.isJobQueue && !s.queueHasPartialTargets
 	if membersGetAllPartitions && len(m.target) == 0 {
 		return true
@@ -43,7 +43,7 @@ func (s *shareMembership) assign(now time.Time, view *cluster.Snapshot, fx *effe
 	}
 	for i, target := range targets {
 		if m := members[i]; !equalShareTopics(m.target, target) {
-			s.change(m, func() { m.target = target }) // change also updates the count of the group's memory
+			s.change(m, func() { m.target = target })
 			s.journal.add(memberKey(keyShareTarget, s.groupID, m.id), encodeShareTarget(target))
 		}
 	}

@@ -34,9 +34,9 @@ func (s *shareMembership) refresh(now time.Time, view *cluster.Snapshot, why cau
 // updateEpoch brings s.isJobQueue and s.hash up to date. It begins a new epoch if why.reason is set, or if the hash shows that the
 // assignable partitions or the assignor have changed.
 //
-// There are two assignors: the ordinary one, and one for job queues (share groups with Gracchus's settings for jobs). Kafka's record
-// of the group stores the hash, but has no field for the assignor. A job queue therefore inverts the bits of its hash. This lets a
-// coordinator that has just loaded the group notice a change of the assignor.
+// There are two assignors: the ordinary one, and one for job queues. Kafka's record of the group stores the hash, but has no field
+// for the assignor. A job queue therefore inverts the bits of its hash. This lets a coordinator that has just loaded the group
+// notice a change of the assignor.
 func (s *shareMembership) updateEpoch(subscriptions []shareSubscription, why cause, fx *effects) {
 	oldHash := s.hash
 	s.isJobQueue = s.configuredAsJobQueue()
@@ -77,7 +77,6 @@ func hashOffers(offers []shareOffer) int64 {
 // toggleAssignorInHash converts the hash for the ordinary assignor to that for a job queue, and back.
 func toggleAssignorInHash(hash int64) int64 { return ^hash }
 
-// raiseEpoch begins a new epoch.
 func (s *shareMembership) raiseEpoch(why cause, fx *effects) {
 	s.epoch++
 	s.writeEpoch()

@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// This file handles the heartbeats of a share group (KIP-932). It does no I/O: it adds records for __consumer_offsets to
-// s.journal, which sends a response once the records before it are durable.
+// This file handles the heartbeats of a share group. It does no I/O: it adds records for __consumer_offsets to s.journal, which
+// sends a response once the records before it are durable.
 
 const (
 	// maxShareHold is how long the response to a new subscription may be held until the partitions
@@ -41,7 +41,7 @@ type ShareHeartbeatResult struct {
 	Err           error
 }
 
-// shareResponse is a response that waits in the journal. Its method run sends it. Its method fail turns it into an error.
+// shareResponse is a response that waits in the journal.
 type shareResponse struct {
 	respond func(ShareHeartbeatResult)
 	result  ShareHeartbeatResult
@@ -204,7 +204,6 @@ func (s *shareMembership) answerHeartbeat(now time.Time, view *cluster.Snapshot,
 		s.assign(now, view, fx)
 	}
 	result := &response.result
-	// s.targetEpoch is the group epoch for which the targets were computed.
 	hasNewTarget := m.epoch != s.targetEpoch
 	targetsOutdated := s.targetEpoch < s.epoch // they may then have a deleted topic, which reconcile leaves out
 	assignmentChanged := false
@@ -215,8 +214,8 @@ func (s *shareMembership) answerHeartbeat(now time.Time, view *cluster.Snapshot,
 	result.Epoch = m.epoch
 	result.Assignment = m.assigned
 	result.Interval = settings.HeartbeatInterval
-	// A member without partitions should ask again soon if some are being initialized. In a share group that is configured as a job
-	// queue, it should also do so while it waits for new targets.
+	// A member without partitions should ask again soon if some are being initialized. In a job queue, it should also do so while
+	// it waits for new targets.
 	expectsPartitions := s.states.isInitializingNewPartitions() || (s.isJobQueue && targetsOutdated)
 	if len(m.assigned) == 0 && expectsPartitions {
 		result.Interval = min(result.Interval, shareInitializingInterval)

@@ -67,7 +67,7 @@ func (s *shareMembership) startInitialization(now time.Time, subscriptions []sha
 			recordGrowth := shareTopicRecordBytes(t.Name, len(unlisted))
 			memoryGrowth := memorySize(recordGrowth + shareStateBytes)
 			if recordGrowth > recordBudget || !memoryBudget.admitGrowth(memoryGrowth, fx) {
-				fx.Do(shareFailed{errShareTooLarge}) // logs the error
+				fx.Do(shareFailed{errShareTooLarge})
 				s.retryLater(now)
 				continue
 			}
@@ -123,7 +123,7 @@ func (states *shareStates) addToInitialization(job *shareJob, t *cluster.Topic) 
 // count as lag even before a member joins. In a group with members, the heartbeats do that.
 func (s *shareMembership) initializeIfNoMembers(now time.Time, fx *effects) {
 	view, ready := s.env.topics()
-	writesFail := s.journal.failure != nil // the journal writes the group's records
+	writesFail := s.journal.failure != nil
 	if len(s.members) > 0 || !ready || writesFail {
 		return
 	}

@@ -7,11 +7,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// The share coordinator stores a state for each partition that a share group reads. The group changes these states with jobs, one
-// job at a time. Either the group itself starts a job, or an operator's request does. s.states has the current job, and the group's list
-// of the partitions that have a state.
-//
-// The methods here do no I/O. s.journal queues the group's records for __consumer_offsets, and fx collects writes and other actions.
+// A share group changes its states with jobs, one job at a time. Either the group itself starts a job, or an operator's request does.
+// s.states has the current job, and the group's list of the partitions that have a state.
 
 // shareJob is the action that changes states at the share coordinator. It runs as soon as the group's records about the change
 // are durable. It sends its requests (share_job_run.go), and endJob takes the results.

@@ -11,10 +11,6 @@ import (
 // This file runs the jobs of share groups. A job (shareJob) initializes, replaces or deletes the
 // states of some partitions at the share coordinators. It runs in a goroutine, because it waits for
 // other brokers. The group starts a job itself, or on an operator's request, such as a reset of offsets.
-//
-// The group is a state machine in a groupEntry. A step of the group runs between the entry's Begin and End, and collects its
-// effects. End carries them out: it writes records to the log, and calls the method run of each action. shareJob and
-// operatorResponse are such actions. The group's "journal" queues its records, and holds an action back until they are durable.
 
 // run starts the job in a goroutine.
 func (j *shareJob) run(c *Coordinator, e *groupEntry) {

@@ -27,8 +27,6 @@ const (
 
 // shareMembership has the members and assignments of a share group (KIP-932). The coordinator computes a target assignment for
 // each member. Members can share a partition, so nothing is revoked: each member gets its target with its next heartbeat.
-//
-// It is a pure state machine, whose steps add their writes and other actions to fx.
 type shareMembership struct {
 	groupID string
 	env     *Environment
@@ -41,14 +39,14 @@ type shareMembership struct {
 	nextExpiry    time.Time // no session ends before this time; zero without members
 	assignedAt    time.Time // when the targets were computed; zero if the next assignment need not wait for the interval
 
-	// A job queue is a share group with Gracchus's settings for jobs. It has an assignor of its own.
+	// A job queue has an assignor of its own.
 	isJobQueue             bool // the group was a job queue when shareEpochs.hash was computed
 	queueHasPartialTargets bool // the job queue is so large that its members do not get all partitions
 
-	// The share coordinator keeps a state for each partition. A partition can be assigned only after that state is initialized.
-	// Heartbeats start the initialization, and their responses may be held back for a while to wait for it. A group without members
-	// has no heartbeats, so it calls initializeIfNoMembers after each event that may leave partitions to initialize.
-	// An operator can delete states. If that fails or is interrupted, resumeStateDeletion continues it.
+	// A partition can be assigned only after its state is initialized. Heartbeats start the initialization, and their responses may
+	// be held back for a while to wait for it. A group without members has no heartbeats, so it calls initializeIfNoMembers after
+	// each event that may leave partitions to initialize. An operator can delete states. If that fails or is interrupted,
+	// resumeStateDeletion continues it.
 	states       shareStates
 	answerHeldAt time.Time // when the held heartbeats get their responses; zero if there are none
 
@@ -107,7 +105,6 @@ func newShareMembership(groupID string, env *Environment) *shareMembership {
 	}
 }
 
-// sortedMembers returns the members, sorted by id.
 func (s *shareMembership) sortedMembers() []*shareMember {
 	return slices.SortedFunc(maps.Values(s.members), func(a, b *shareMember) int { return strings.Compare(a.id, b.id) })
 }
@@ -134,9 +131,8 @@ func (s *shareMembership) remove(m *shareMember, reason string, fx *effects) {
 		s.recentLeavers.add(m.id, int(s.env.Broker.Share.MaxSize))
 	}
 	s.memory -= m.size()
-	// The version of a record's key says which kind of record it is.
 	for _, version := range []int16{keyShareCurrent, keyShareTarget, keyShareMember} {
-		s.journal.add(memberKey(version, s.groupID, m.id), nil) // a tombstone
+		s.journal.add(memberKey(version, s.groupID, m.id), nil)
 	}
 	s.topicsStale = true
 	if len(s.members) == 0 { // nothing is left to assign or to expire; this comes before raiseEpoch, which writes the hash
@@ -152,8 +148,8 @@ func (s *shareMembership) remove(m *shareMember, reason string, fx *effects) {
 
 // leftMembers has the ids of the members that most recently left the group of their own accord. It is not stored in the log.
 //
-// The list is only kept for a group with "session locks". There, a member whose session times out loses its locks on records.
-// But a member that leaves may still be working on its records: a client leaves when its work exceeds max.poll.interval.ms. Such a
+// The list is only kept for a group with session locks. There, a member whose session times out loses its locks on records. But a
+// member that leaves may still be working on its records: a client leaves when its work exceeds max.poll.interval.ms. Such a
 // member keeps its locks. The leaders of the group's partitions ask for the list to tell these two cases apart.
 type leftMembers []string
 

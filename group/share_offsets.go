@@ -15,10 +15,10 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// This file handles the requests with which operators read, change and delete the offsets of a
-// share group. The share coordinators store those offsets, in one "state" for each partition. A change therefore has two parts.
-// First, a step of the group's state machine (a shareStep) starts a shareJob. Then the job changes the states at the share
-// coordinators, and the request waits for it. If ctx ends first, the error is kerr.NotCoordinator, and the change may still take effect.
+// This file handles the requests with which operators read, change and delete the offsets of a share group. The share coordinators store
+// those offsets in states. A change therefore has two parts. First, a step of the group's state machine (a shareStep) starts a shareJob.
+// Then the job changes the states at the share coordinators, and the request waits for it. If ctx ends first, the error is
+// kerr.NotCoordinator, and the change may still take effect.
 //
 // Shares.states is the client of the share coordinators. shareMembership.states is one group's own list of its partitions with a state.
 
@@ -106,7 +106,7 @@ func (s *Shares) operate(ctx context.Context, id string, ifMissing missingGroupR
 		if err == nil {
 			err = begin(now, m, free, fx)
 		}
-		jobStarted = m.states.job == job // m.states.job is the job that is under way
+		jobStarted = m.states.job == job
 		return err
 	})
 	if !jobStarted {

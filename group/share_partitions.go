@@ -9,7 +9,6 @@ import (
 )
 
 // sharePartitions lists the partitions for which the share coordinator may hold a state of a group.
-// Such a state says which records of the partition the share group has finished.
 //
 // A partition is listed as "initializing" before its state is created, and as "initialized" afterwards. It stays listed until the
 // state is deleted. That way no state is left behind when the group is deleted.

@@ -2,9 +2,6 @@ package group
 
 import "slices"
 
-// This file assigns partitions to the members of a job queue, which is a share group with Gracchus's settings for jobs. A member's
-// "target" is the assignment that it should get. An "offer" is a topic with its partitions and the indexes of its subscribers.
-
 const (
 	// maxQueueAssignments limits the pairs of a member and a partition in a job queue. Each pair takes
 	// space in two records and in memory, and is an entry in a share session.

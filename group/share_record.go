@@ -17,7 +17,6 @@ import (
 //     have, and the one that it has.
 //   - keySharePartitions: see share_record_partitions.go.
 
-// encodeShareMember returns the value of keyShareMember.
 func encodeShareMember(m *shareMember) []byte {
 	b := wire.AppendNullableString(newValue(32), m.rack, true)
 	b = wire.AppendString(b, m.clientID, true)
@@ -33,19 +32,16 @@ func encodeShareGroup(epoch int32, hash int64) []byte {
 	return endStruct(b)
 }
 
-// encodeShareTargetEpoch returns the value of keyShareTargetEpoch.
 func encodeShareTargetEpoch(epoch int32, timeMS int64) []byte {
 	b := wire.AppendInt32(newValue(32), epoch)
 	b = append(b, 1, 0, 8) // one tagged field: tag 0, with 8 bytes
 	return wire.AppendInt64(b, timeMS)
 }
 
-// encodeShareTarget returns the value of keyShareTarget.
 func encodeShareTarget(target []ShareTopic) []byte {
 	return endStruct(appendShareTopics(newValue(32), target))
 }
 
-// encodeShareCurrent returns the value of keyShareCurrent.
 func encodeShareCurrent(m *shareMember) []byte {
 	b := wire.AppendInt32(newValue(32), m.epoch)
 	b = wire.AppendInt32(b, m.previousEpoch)

@@ -21,7 +21,7 @@ type ShareOverview struct {
 
 // ShareGroups returns the share groups that this broker coordinates, sorted by id.
 func (c *Coordinator) ShareGroups() (groups []ShareOverview) {
-	for e := range c.groups.Labeled(shareLabel) { // an index of the share groups
+	for e := range c.groups.Labeled(shareLabel) {
 		g := e.Lock()
 		// The group may have been deleted, or have changed its type, before it was locked.
 		if m, isShare := g.membership.(*shareMembership); isShare && !g.dead {
@@ -42,7 +42,6 @@ func (c *Coordinator) ShareGroups() (groups []ShareOverview) {
 // Report describes a share group for the leaders of its partitions. From it they learn whether a member that holds records
 // is still alive, or has left of its own accord. A group that does not exist has an empty report.
 func (s *Shares) Report(id string) (report sharestatus.Group, err error) {
-	// runStep calls the function with the group locked.
 	err = s.runStep(id, failIfMissing(kerr.GroupIDNotFound), func(_ time.Time, g *shareMembership, _ freeMemory, _ *effects) error {
 		for member := range g.members {
 			report.Members = append(report.Members, []byte(member))

@@ -55,7 +55,6 @@ func (s *Shares) Heartbeat(r *ShareHeartbeat, respond func(ShareHeartbeatResult)
 	}
 	slices.Sort(r.Topics)
 	r.Topics = slices.Compact(r.Topics)
-	// runStep calls the function while the group is locked.
 	err := s.runStep(r.Group, r.ifGroupMissing(), func(now time.Time, m *shareMembership, free freeMemory, fx *effects) error {
 		return m.heartbeat(now, r, &shareResponse{respond: respond}, free, fx)
 	})

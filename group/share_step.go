@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// shareStep handles one request to a share group, under the group's lock. m has the group's members and assignments. A step does no
-// I/O: it adds writes and responses to fx, which are carried out afterwards. It changes nothing if it returns an error.
+// shareStep handles one request to a share group, under the group's lock. m has the group's members and assignments. It changes
+// nothing if it returns an error.
 type shareStep func(now time.Time, m *shareMembership, free freeMemory, fx *effects) error
 
 // missingGroupRule says what a request does if its group does not exist: it either creates the group, or returns err.
@@ -49,7 +49,7 @@ func (s *Shares) runStep(id string, ifMissing missingGroupRule, step shareStep) 
 			return err
 		}
 		var fx effects
-		g, now := e.Begin() // locks the entry until End, and returns its group and the time
+		g, now := e.Begin()
 		err = g.runShareStep(now, ifMissing, step, &fx)
 		e.End(&fx)
 		if err != errShareDeleted {
@@ -85,7 +85,7 @@ func (g *group) becomeShareGroup(now time.Time, step shareStep, fx *effects) err
 	// membership deletes them with tombstones in its first write.
 	m := newShareMembership(g.id, g.limits.Env)
 	for _, key := range g.leftovers {
-		m.journal.add(key, nil) // nil makes a tombstone
+		m.journal.add(key, nil)
 	}
 	// The step gets effects of its own, so that the tombstones can be dropped if it fails.
 	var stepFx effects

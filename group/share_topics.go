@@ -11,7 +11,7 @@ import (
 // one.
 func ShareTopicsOf(key, value []byte) (id string, topics []string, ok bool) {
 	k, err := parseRecordKey(key)
-	if err != nil || k.version != keySharePartitions { // the version of a key says which kind of record it is
+	if err != nil || k.version != keySharePartitions {
 		return "", nil, false
 	}
 	// The value is decoded as when the log is loaded: it is applied to an empty stored group, and fills its partitions and

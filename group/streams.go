@@ -7,12 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/group/topology"
 )
 
-// This file has the members of a streams group. The coordinator computes a "target" for each member: the tasks that it
-// should have. A reconciler moves the members towards their targets, and its journal stores each change in __consumer_offsets.
-//
-// The group is a state machine. A "step" handles one event, such as a heartbeat, and does no I/O: it adds its writes and log
-// lines to fx, and the caller carries them out. In a "load", a new coordinator rebuilds the group from __consumer_offsets.
-
 // These are the sizes of a streams group's parts in memory, in bytes, without strings. TestStreamsMemorySize compares them
 // with the heap.
 const (
@@ -27,7 +21,7 @@ const (
 // streamsMembership is the membership of a streams group (KIP-1071). Its members run one topology, and are assigned
 // its tasks.
 type streamsMembership struct {
-	reconciler[task, *streamsMember] // provides members, journal, epoch, topicsHash, limits and groupID
+	reconciler[task, *streamsMember]
 
 	held     *heldTasks       // for each task, the members that have it or have yet to give it up
 	topology *checkedTopology // nil only before the first join
@@ -149,7 +143,7 @@ func (s *streamsMembership) raiseEpoch(why cause, fx *effects) {
 // endStep logs the end of a rebalance and flushes the journal. Every step that may have changed
 // something must call it last.
 func (s *streamsMembership) endStep(now time.Time, fx *effects) {
-	assignor := func() string { return groupconfig.Sticky } // its name, for the log line
+	assignor := func() string { return groupconfig.Sticky }
 	s.logRebalanceEnd(s.status().state, assignor, fx)
 	s.journal.flush(now, fx)
 }

@@ -8,10 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// This file checks the heartbeats of a streams group (KIP-1071) before they change it. A member's "profile" is what it has
-// said about itself, such as its rack and its tags. The group's "layout" has the tasks and internal topics that follow from
-// its topology and the cluster's topics. r.checked is the validated topology of a request, or nil if it has none.
-
 // admission is the result of checking a streams member's heartbeat. It holds the changes that the
 // heartbeat will make.
 type admission struct {
@@ -154,7 +150,7 @@ func (r *StreamsHeartbeatRequest) report() memberReport[task] {
 	return report
 }
 
-// applyTo copies the fields that the request has into a profile, which is what a member has said about itself.
+// applyTo copies the fields that the request has into a profile.
 func (r *StreamsHeartbeatRequest) applyTo(p *streamsProfile) {
 	setIfGiven(&p.rack, r.Rack)
 	setIfGiven(&p.process, r.Process)

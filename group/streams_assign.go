@@ -9,9 +9,9 @@ import (
 	"github.com/gracchus-mq/gracchus/group/internal/assignor"
 )
 
-// This file computes the target assignments ("targets") of a streams group (KIP-1071): the tasks that each member should run.
-// updateTargets copies the group into a streamsJob, streamsJob.compute runs the assignor on that copy, and setTargets stores the
-// result. A large job computes in the background, and streamsJob.finish then calls setTargets.
+// This file computes the targets of a streams group. updateTargets copies the group into a streamsJob, streamsJob.compute runs
+// the assignor on that copy, and setTargets stores the result. A large job computes in the background, and streamsJob.finish
+// then calls setTargets.
 
 // streamsJob computes the targets for one group epoch. It also builds the table of endpoints, which tells interactive queries
 // which instance of the application serves which partitions. It has its own copy of the input, so it can run unlocked.
@@ -28,7 +28,7 @@ type streamsJob struct {
 type streamsJobMember struct {
 	member   *streamsMember // only for setTargets, because streamsJob.compute can run without the group's lock
 	id       string
-	process  string // the instance of the application; each member is one thread of an instance
+	process  string
 	endpoint *Endpoint
 	target   taskSet
 	changed  bool // the assignor has changed the target
@@ -41,14 +41,14 @@ func (s *streamsMembership) updateTargets(now time.Time, free freeMemory, fx *ef
 	if !s.assignmentDue(now) || inInitialDelay {
 		return false
 	}
-	maxTasks := s.layout.maxTasks(s.standbys)                  // an upper bound of the active and standby tasks of all members
+	maxTasks := s.layout.maxTasks(s.standbys)
 	free = min(free, freeMemory(s.roomInGroupLimit(s.size()))) // a single group has a memory limit of its own, too
 	if !s.reserve(maxTasks, assignedTaskBytes, free, fx) {
 		return false
 	}
 	job := s.newJob()
 	jobSize := len(job.members) + maxTasks
-	inBackground := s.runAssignor(job, jobSize, fx) // a small job is computed at once
+	inBackground := s.runAssignor(job, jobSize, fx)
 	if inBackground {
 		return true
 	}
@@ -86,7 +86,7 @@ func (j *streamsJob) compute(context.Context, *Coordinator) {
 }
 
 // input returns the group as the assignor sees it, with the present targets. It has no tasks to assign unless the layout is
-// ready, which means that the topics allow the tasks to run.
+// ready.
 func (j *streamsJob) input() *assignor.Application {
 	subtopologies := j.topology.Subtopologies
 	a := &assignor.Application{
@@ -163,6 +163,6 @@ func (j *streamsJob) finish(g *group, now time.Time, fx *effects) {
 		return
 	}
 	s.setTargets(now, j)
-	s.endJob(now, fx)  // continues the heartbeat that has waited for the targets
-	s.endStep(now, fx) // writes the changes to the log
+	s.endJob(now, fx)
+	s.endStep(now, fx)
 }

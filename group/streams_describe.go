@@ -67,8 +67,8 @@ func (c *Coordinator) DescribeStreamsGroup(group string) (DescribedStreamsGroup,
 	return d, nil
 }
 
-// describeTopology fills in the topology, and computes its "layout" (the tasks, and the internal topics that they need) from the
-// cluster's current topics. The layout that the group keeps may be out of date, because only heartbeats update it.
+// describeTopology fills in the topology, and computes its layout from the cluster's current topics. The layout that the group
+// keeps may be out of date, because only heartbeats update it.
 func (d *DescribedStreamsGroup) describeTopology(t *checkedTopology, env *Environment, group string) {
 	d.Topology = t.Topology
 	d.Topics = t.topics

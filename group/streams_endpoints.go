@@ -11,7 +11,7 @@ import (
 
 // endpointTable tells the instances of a Kafka Streams application which instance serves which partitions. They need that for
 // interactive queries. An endpoint is the host and port of an instance. The table lists each endpoint once, with the partitions
-// in the target assignments ("targets") of the members at that endpoint. It is immutable.
+// in the targets of the members at that endpoint. It is immutable.
 //
 // Kafka lists the current assignments instead, which lack the tasks that are moving. Kafka Streams
 // derives a topic's partition count from this table, and with gaps it sends queries to the wrong

@@ -11,9 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// This file handles the heartbeats of a streams group (KIP-1071). A heartbeat changes the group in memory, and adds records to the
-// journal, which writes them to __consumer_offsets. A response waits until the changes that it reveals are durable. Nothing here
-// does I/O: fx collects the writes and responses.
+// This file handles the heartbeats of a streams group. A heartbeat changes the group in memory, and adds records to the journal,
+// which writes them to __consumer_offsets. A response waits until the changes that it reveals are durable.
 
 // StreamsHeartbeatRequest is a StreamsGroupHeartbeat request. A field that is nil or −1 has not changed since the
 // member's last request. The group may keep what the fields point to.
@@ -87,14 +86,14 @@ func (g *group) streamsHeartbeat(
 	}
 	if err != nil {
 		// Even with an error, the admission says who has sent the request. A refused request still shows that a member is alive.
-		if a.isFromMember() { // the sender is already in the group
+		if a.isFromMember() {
 			s.restartSession(a.member, now)
 		}
 		g.endIfUnused(now, fx) // the group may have been created only for this request
 		return StreamsHeartbeatResult{Err: err}, true
 	}
 	result, ready = s.heartbeat(now, r, &a, g.freeMemory, respond, fx)
-	s.endStep(now, fx) // logs the end of a rebalance, and flushes the journal
+	s.endStep(now, fx)
 	return result, ready
 }
 
@@ -134,7 +133,7 @@ func (s *streamsMembership) heartbeat(
 		s.adoptTopology(now, r.checked, a.layout, fx)
 	}
 	// A new epoch is needed if the member has changed, or if the group's settings or topics have. The log names only one reason.
-	groupChange := s.adoptSettingsAndTopics() // "" if settings and topics need no new epoch
+	groupChange := s.adoptSettingsAndTopics()
 	if epochCause.reason == "" {
 		epochCause.reason = groupChange
 	}
@@ -142,8 +141,8 @@ func (s *streamsMembership) heartbeat(
 		s.raiseEpoch(epochCause, fx)
 		m.awaitedPosition = s.journal.end() // the response waits until the new epoch is durable
 	}
-	s.noteShutdown(m, r, fx)                     // begins a shutdown if the heartbeat requests one
-	startedJob := s.updateTargets(now, free, fx) // runs the assignor if it is due; for a large group, as a job in the background
+	s.noteShutdown(m, r, fx)
+	startedJob := s.updateTargets(now, free, fx)
 	if startedJob {
 		s.restartSession(m, now)
 		s.advanceAfterJob(m, r, respond)
@@ -178,8 +177,8 @@ func (s *streamsMembership) update(now time.Time, id string, a *admission) (m *s
 	return m, epochCause
 }
 
-// adoptTopology gives the group the topology of its first member, and its layout: the tasks and internal topics that follow from
-// it. It also delays the first assignment, so that more members can join.
+// adoptTopology gives the group the topology of its first member, and its layout. It also delays the first assignment, so that
+// more members can join.
 func (s *streamsMembership) adoptTopology(now time.Time, t *checkedTopology, l *topicLayout, fx *effects) {
 	if s.topology == nil || !bytes.Equal(t.value, s.topology.value) {
 		if s.topology != nil {

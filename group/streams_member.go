@@ -5,12 +5,11 @@ import (
 	"time"
 )
 
-// streamsMember is a member of a streams group (KIP-1071): one thread of a Kafka Streams application. An "instance" is one process
-// of the application, with all its threads.
+// streamsMember is a member of a streams group.
 //
-// A member is stored in three records: its profile, its target assignment, and its progress towards that target.
+// It is stored in three records: its profile, its target and its progress.
 type streamsMember struct {
-	assignee[task] // the id, the target and the progress; consumer groups use the same type
+	assignee[task]
 	streamsProfile
 	stop stopOrder // whether the member is told to shut down
 }
@@ -67,9 +66,6 @@ func (p *streamsProfile) size() memorySize {
 func streamsMemberSize(id string, p *streamsProfile) memorySize {
 	return streamsMemberBytes + memorySize(len(id)) + p.size()
 }
-
-// The following methods implement reconcilingMember, the interface through which consumer groups and streams groups share the
-// code that moves members to their targets. Three of them encode the member's three records.
 
 func (m *streamsMember) isClassic() bool        { return false }
 func (m *streamsMember) memory() memorySize     { return streamsMemberSize(m.id, &m.streamsProfile) }

@@ -9,12 +9,11 @@ import (
 	"github.com/gracchus-mq/gracchus/group/topology"
 )
 
-// This file loads a streams group (KIP-1071) from __consumer_offsets. replayStreams collects the group's records in a
-// storedStreams, and restore then builds the running group from it.
+// This file loads a streams group from __consumer_offsets. replayStreams collects the group's records in a storedStreams, and
+// restore then builds the running group from it.
 //
 // The group has one record each for its epoch, for the epoch of its target assignment, and for its topology. Each member has
-// three: its profile (what it has told about itself), its target (the tasks that it shall get), and its progress (the tasks
-// that it has now). The version of a record's key says which of these six it is.
+// three: its profile, its target and its progress. The version of a record's key says which of these six it is.
 
 // recordKeys returns the keys of all records of the group, in the order in which they are deleted.
 func (s *streamsMembership) recordKeys() [][]byte {

@@ -10,9 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// This file checks the heartbeats of streams groups (KIP-1071), whose members are instances of a Kafka Streams application. A joining
-// member sends the application's topology.
-
 // ServesStreamsGroups reports whether the broker's settings allow streams groups.
 func (c *Coordinator) ServesStreamsGroups() bool {
 	env := c.settings.Env
@@ -32,7 +29,6 @@ func (c *Coordinator) StreamsHeartbeat(r *StreamsHeartbeatRequest, respond func(
 	}
 	var result StreamsHeartbeatResult
 	var ready bool // if it stays false, the group calls respond later, when its writes are durable
-	// heartbeatStep runs the function while the group is locked, and then carries out the effects in fx, such as writes to the log.
 	c.heartbeatStep(e, func(g *group, now time.Time, fx *effects) { result, ready = g.streamsHeartbeat(now, r, respond, fx) })
 	if ready {
 		respond(result)

@@ -7,7 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/group/topology"
 )
 
-// This file builds the response to a heartbeat of a streams group (KIP-1071).
+// This file builds the response to a heartbeat of a streams group.
 //
 // A response has the member's tasks only if they are news to it. But a response can get lost when a connection breaks. So each member
 // has a confirmedConnection: the connection on which it was last known to have its tasks.

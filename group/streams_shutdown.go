@@ -37,7 +37,7 @@ func (s *streamsMembership) noteShutdown(m *streamsMember, r *StreamsHeartbeatRe
 	for _, member := range s.members.byID {
 		member.stop = stopsAsPresent
 	}
-	fx.Do(shutdownRequested{m.cause(reasonFatalError, noClientReason)}) // has the coordinator log the request
+	fx.Do(shutdownRequested{m.cause(reasonFatalError, noClientReason)})
 }
 
 func (s *shutdown) memberAdded(m *streamsMember) {

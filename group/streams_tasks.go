@@ -22,7 +22,7 @@ type taskRole int8
 
 const (
 	active  taskRole = iota // the member processes the task's records
-	standby                 // the member keeps a copy of the task's state
+	standby                 // the member replicates the task's state
 )
 
 // taskID names a task: the work of a subtopology on one partition of its inputs.
@@ -48,8 +48,6 @@ func (t task) compare(u task) int {
 	return cmp.Compare(t.partition, u.partition)
 }
 
-// number and withNumber get and replace the partition. They are for the generic code for assignments, which serves both streams
-// groups and consumer groups.
 func (t task) number() int32           { return t.partition }
 func (t task) withNumber(n int32) task { return task{taskID{t.subtopology, n}, t.role} }
 
@@ -68,8 +66,7 @@ func inRole(tasks taskSet, role taskRole) taskSet {
 	return tasks[firstStandby:]
 }
 
-// bySubtopology groups tasks for a response. A "chunk" is a run of tasks with the same role and subtopology. numbersByChunk yields
-// the first task of each chunk, and the partitions of all its tasks.
+// bySubtopology groups tasks for a response.
 func bySubtopology(tasks taskSet) StreamsTasks {
 	chunks := make([]SubtopologyTasks, 0, tasks.chunkCount())
 	actives := 0
@@ -85,7 +82,7 @@ func bySubtopology(tasks taskSet) StreamsTasks {
 // all iterates over the active tasks, and then over the standby tasks.
 func (s *StreamsTasks) all() iter.Seq[task] {
 	return func(yield func(task) bool) {
-		listsByRole := [...][]SubtopologyTasks{active: s.Active, standby: s.Standby} // the index is a taskRole
+		listsByRole := [...][]SubtopologyTasks{active: s.Active, standby: s.Standby}
 		for role, list := range listsByRole {
 			for _, chunk := range list {
 				for _, partition := range chunk.Partitions {

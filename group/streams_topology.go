@@ -11,9 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// The members of a streams group (KIP-1071) send their application's topology: its subtopologies, and the topics that each uses.
-// This file checks a topology, and lays it out: it derives the tasks and the internal topics from the cluster's present topics.
-// A "record" here is one of the group's records in __consumer_offsets, whose size is limited.
+// This file checks a topology, and computes its layout. A "record" here is one of the group's records in __consumer_offsets,
+// whose size is limited.
 
 // checkedTopology is a sorted, valid topology with tables for lookups. It is immutable.
 type checkedTopology struct {

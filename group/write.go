@@ -90,7 +90,7 @@ func (w *metadataWrite) AppendTo(b *coordinator.BatchBuilder) {
 type tombstones struct {
 	groupID        string
 	offsets        []protocol.TopicPartition // the committed offsets
-	copyKeys       [][]byte                  // the keys of the offsets that a mirror has copied from another cluster
+	copyKeys       [][]byte                  // the keys of the copied offsets
 	membershipKeys [][]byte                  // the keys of the records about the group's members and their assignments
 	timeMS         int64
 	response       durableResponse // runs when the write has ended; nil if no request waits for it

@@ -44,7 +44,6 @@ func StartProcess(t TB, name string, cmd *exec.Cmd) *Process {
 	return start(t, name, cmd)
 }
 
-// start starts a command in its own process group.
 func start(t TB, name string, cmd *exec.Cmd) *Process {
 	t.Helper()
 	c := startChild(t, name, cmd)

@@ -107,7 +107,6 @@ func (r *Relay) pass(to, from net.Conn, see func([]byte)) {
 	}
 }
 
-// readFrame reads a frame, including its size.
 func readFrame(from io.Reader) ([]byte, error) {
 	size := make([]byte, 4)
 	if _, err := io.ReadFull(from, size); err != nil {

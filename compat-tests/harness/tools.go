@@ -32,7 +32,6 @@ func Repository() string {
 // unavailable is the exit code of scripts/fetch for tools that this machine cannot get.
 const unavailable = 3
 
-// fetched has the locations of tools by their names.
 var fetched sync.Map
 
 // Fetch gets a tool with scripts/fetch and returns its location. If the tool is unavailable,

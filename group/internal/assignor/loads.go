@@ -64,5 +64,5 @@ func (l *loads) least(topic int32) int32 {
 func (l *loads) add(member, n int32) {
 	l.counts[member] += n
 	l.changes++
-	l.rankings[l.members[member].Subscription].fix(member) // restores the order of the heap
+	l.rankings[l.members[member].Subscription].fix(member)
 }

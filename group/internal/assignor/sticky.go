@@ -34,7 +34,7 @@ type Thread struct {
 //  4. the least loaded process.
 //
 // Standby tasks are placed by the same rule, so that the members' totals of active and standby tasks become even. No process
-// gets two copies of a task, so with too few processes there are fewer standby tasks.
+// gets two replicas of a task, so with too few processes there are fewer standby tasks.
 func Sticky(a *Application) (active, standby [][]Partition) {
 	if len(a.Members) == 0 {
 		return nil, nil
@@ -50,8 +50,8 @@ func Sticky(a *Application) (active, standby [][]Partition) {
 	statefulCount := len(tasks)
 	tasks = a.appendTasks(tasks, withoutState)
 
-	// A "copy" of a task is the active task or one of its standbys. For each copy per task, placeCopies appends a table to s.holders.
-	// Such a table, of the type owners, has one slot for each task, with the member that holds the copy.
+	// A "replica" of a task is the active task or one of its standbys. For each replica per task, placeCopies appends a table to
+	// s.holders. Such a table, of the type owners, has one slot for each task, with the member that holds the replica.
 	const activesPerTask = 1
 	s.placeCopies(tasks, taskCounts, activesPerTask)
 

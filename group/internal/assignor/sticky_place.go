@@ -1,24 +1,23 @@
 package assignor
 
-// This file places the copies of a streams group's tasks on its members. A copy is the active task, or one of its standbys. Its
-// holder is the member that has it. No process gets two copies of one task.
+// This file places the replicas of a streams group's tasks on its members. A replica is the active task, or one of its
+// standbys. Its holder is the member that has it. No process gets two replicas of one task.
 
 // sticky is the state of one run of Sticky.
 type sticky struct {
-	*processes // counts the copies of each member, and finds the least loaded one
+	*processes // counts the replicas of each member, and finds the least loaded one
 
 	// A table of the type owners has one slot for each task, with the index of a member, or nobody. In both lists, the first table
 	// has the active tasks, and the others have the standbys.
 	previous []owners
 	holders  []owners // the new assignment
 
-	// With 10 copies for 4 members, quota is 2, and extrasLeft begins at 2: two members are allowed to have a third copy.
-	total      int32 // the number of copies that are placed or being placed
+	// With 10 replicas for 4 members, quota is 2, and extrasLeft begins at 2: two members are allowed to have a third replica.
+	total      int32 // the number of replicas that are placed or being placed
 	quota      int32 // total divided by the number of members, rounded down
 	extrasLeft int32 // how many more members may reach quota+1; it can be negative if a member had to be overloaded
 
-	// dealt has the copies that went to a member that lacks their state. Moving them again loses
-	// nothing.
+	// dealt has the replicas that went to a member that lacks their state. Moving them again loses nothing.
 	dealt []dealtCopy
 }
 
@@ -27,7 +26,7 @@ type dealtCopy struct {
 	slot *int32 // in sticky.holders
 }
 
-// placeCopies assigns perTask further copies of each task. taskCounts has the number of tasks of each subtopology.
+// placeCopies assigns perTask further replicas of each task. taskCounts has the number of tasks of each subtopology.
 func (s *sticky) placeCopies(tasks []Partition, taskCounts []int32, perTask int) {
 	for range perTask {
 		s.holders = append(s.holders, newOwners(taskCounts))
@@ -47,7 +46,7 @@ func (s *sticky) placeCopies(tasks []Partition, taskCounts []int32, perTask int)
 	}
 }
 
-// raiseQuota updates total, quota and extrasLeft for the given number of additional copies.
+// raiseQuota updates total, quota and extrasLeft for the given number of additional replicas.
 func (s *sticky) raiseQuota(added int32) {
 	members := int32(len(s.members))
 	s.total += added
@@ -60,14 +59,13 @@ func (s *sticky) raiseQuota(added int32) {
 	}
 }
 
-// hasRoom reports whether a member can take another copy without making the counts uneven.
+// hasRoom reports whether a member can take another replica without making the counts uneven.
 func (s *sticky) hasRoom(member int32) bool {
 	return s.counts[member] < s.quota || (s.counts[member] == s.quota && s.extrasLeft > 0)
 }
 
-// keepNear tries to place the tasks near their previous holders. choose maps a previous holder to the
-// member that should get the task. That member gets it if it has room and its process has no copy
-// yet.
+// keepNear tries to place the tasks near their previous holders. choose maps a previous holder to the member that should get
+// the task. That member gets it if it has room and its process has no replica yet.
 func (s *sticky) keepNear(tasks []Partition, choose func(holder int32) int32) {
 	for _, table := range s.previous {
 		for _, t := range tasks {
@@ -93,7 +91,7 @@ func freeSlot(tables []owners, t Partition) *int32 {
 	return nil
 }
 
-// lacks reports whether a process has no copy of a task.
+// lacks reports whether a process has no replica of a task.
 func (s *sticky) lacks(process int32, t Partition) bool {
 	for _, table := range s.holders {
 		if m := *table.slot(t); m != nobody && s.processOf(m) == process {
@@ -103,7 +101,7 @@ func (s *sticky) lacks(process int32, t Partition) bool {
 	return true
 }
 
-// give makes a member the holder in a slot, and counts the copy.
+// give makes a member the holder in a slot, and counts the replica.
 func (s *sticky) give(member int32, slot *int32) {
 	*slot = member
 	s.add(member, 1)
@@ -112,7 +110,7 @@ func (s *sticky) give(member int32, slot *int32) {
 	}
 }
 
-// deal gives one copy of a task to the least loaded member whose process lacks it. If that member has no room, deal first
+// deal gives one replica of a task to the least loaded member whose process lacks it. If that member has no room, deal first
 // tries two alternatives.
 func (s *sticky) deal(t Partition) {
 	slot := freeSlot(s.holders, t)
@@ -131,7 +129,8 @@ func (s *sticky) deal(t Partition) {
 	s.dealt = append(s.dealt, dealtCopy{task: t, slot: slot})
 }
 
-// previousHolder returns a member that had the task, and whose process has no copy of it yet. It returns nobody if there is none.
+// previousHolder returns a member that had the task, and whose process has no replica of it yet. It returns nobody if there is
+// none.
 func (s *sticky) previousHolder(t Partition) int32 {
 	for _, table := range s.previous {
 		if m := *table.slot(t); m != nobody && s.lacks(s.processOf(m), t) {
@@ -142,8 +141,8 @@ func (s *sticky) previousHolder(t Partition) int32 {
 }
 
 // swap places task t indirectly, and reports whether it succeeded. Suppose that member A has room, but its process already has
-// t. Member B is full, and was dealt a copy of task u. Then A takes over u, and B gets t, so that B's count stays the same.
-// swap tries each dealt copy only once.
+// t. Member B is full, and was dealt a replica of task u. Then A takes over u, and B gets t, so that B's count stays the same.
+// swap tries each dealt replica only once.
 func (s *sticky) swap(t Partition, slot *int32) bool {
 	leastLoaded := s.least(func(int32) bool { return true })
 	for s.hasRoom(leastLoaded) && len(s.dealt) > 0 {
