@@ -9,8 +9,6 @@ import (
 
 // This file finds out what the log has at an offset: a record to deliver, an expired record, or no record. A run's field Skip means
 // that there is nothing to deliver. A batch is decoded only if its header does not say enough.
-//
-// A batch is decoded only if its header does not say enough.
 
 // maxExpired limits how many expired records one read goes through.
 const maxExpired = 10_000

@@ -10,7 +10,7 @@ import (
 //
 // F identifies a fetch, and A the acknowledgements of one request. The machine only hands them back.
 type Machine[F comparable, A any] struct {
-	queue      *queue.Queue // nil while they load, and after the close
+	queue      *queue.Queue // nil while it loads, and after the close
 	origin     queue.Origin // returns the wall-clock time at which Input.Now was 0, because the stored state has Unix times
 	generation Generation   // grows each time that the queue is dropped
 	closeErr   error        // why the share-partition has closed, or nil

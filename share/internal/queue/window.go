@@ -4,7 +4,7 @@ import "github.com/gracchus-mq/gracchus/protocol/sharestatus"
 
 // This file applies share.partition.max.record.locks, the limit of locks. At that limit a queue delivers no new records.
 //
-// It counts its locks in one of three ways:
+// A queue counts its locks in one of three ways:
 //
 //   - An ordered queue counts only the locks in use.
 //   - By Kafka's rule, each offset of the "window" from q.start to q.end counts as a lock, even that of a finished record.
