@@ -1,15 +1,24 @@
 // Package mirror lets topics follow another cluster, with the same bytes, offsets and topic ids. docs/design/mirror.md has the
 // reasons.
 //
-// The package uses these terms:
+// # Words
 //
 //   - The source is the other cluster, and "here" means this cluster.
 //   - A mirror is a named definition of a source and of what is copied from it.
-//   - The original of a topic here is the source's topic that it copies.
-//   - A switch promotes topics: they stop following the source, and take writes here.
+//   - A copy is a topic or partition that a mirror fills. Its original is the source's topic. A copy follows while it gets the
+//     original's records, and refuses producers meanwhile.
+//   - To promote a topic means that it stops following, and takes writes here. A switch promotes the topics of a mirror.
+//   - A fenced topic refuses producers, because another cluster takes it over.
+//   - The way back after a switch is a mirror in the opposite direction: the topics of the old source follow.
 //   - A drill rehearses a switch: the topics take writes for a while, and then those writes are truncated.
 //   - A fork is the offset from which a log differs from the source's.
-//   - A queue is a share group.
+//   - A partition stops following if it is diverged or stale. A diverged one has a fork. A stale one is compacted, and has
+//     missed tombstones or transaction markers.
+//   - A round is one periodic comparison of the two clusters.
+//   - A copied offset (group.Copy) is the offset that a group had at the source in the last round, or -1 if it had none. The
+//     coordinator here stores it beside the group's own offset. The offsets of a queue are its start offsets.
+//
+// # Work
 //
 // All state is in the logs and in the dynamic configuration (package mirrorconfig). There are four kinds of work:
 //
@@ -21,6 +30,6 @@
 //     them after a drill (group_restore.go).
 //   - The controller's broker promotes a topic when all its leaders have ended their copy (promoter.go).
 //
-// The work on topics, ACLs and groups runs in periodic rounds (task.go). The promoter runs separately, and never waits for a
+// The work on topics, ACLs and groups runs in rounds (task.go). The promoter runs separately, and never waits for a
 // source. A broker without mirrors only deletes the copied offsets that deleted mirrors have left (group_sweep.go).
 package mirror

@@ -1,7 +1,9 @@
 // Package replica holds the partitions that this broker hosts. The controller makes the
 // broker leader or follower of each. A leader serves clients and followers; a follower
-// copies the leader's log. A partition's "role" is the value that says which of the two this
-// broker is, with the leader epoch and the replicas.
+// replicates the leader's log. A partition's "role" is the value that says which of the two this
+// broker is, with the leader epoch, the replicas and the log. A role is immutable: each change replaces it.
+//
+// Package election defines gaps and losses, package storage damage, and package relay the words of relay topics.
 //
 // # How an append becomes visible
 //
@@ -22,7 +24,7 @@
 //
 // # How a follower follows
 //
-// For each broker from which it copies, this broker has up to num.replica.fetchers fetchers, but at least one for each log
+// For each broker from which it fetches, this broker has up to num.replica.fetchers fetchers, but at least one for each log
 // directory. A fetcher has a connection, a fetch session and buffers of its own, and one request at a time. The next request
 // tells the leader that the last response is in the log, so the fetcher sends it at once. Idle partitions share the fetcher's
 // request, which waits at the leader. A thousand of them therefore cost only two requests a second.
@@ -34,15 +36,15 @@
 // a follower changes its log only under the role's lock, and only if the role is the one in
 // which it sent the request.
 //
-// A follower of a tiered partition copies only what the leader has on its disk (remote_start.go).
+// A follower of a tiered partition fetches only what the leader has on its disk (remote_start.go).
 //
-// In a topic that mirrors another cluster, the leader itself copies its records from that cluster (mirror.go).
+// In a mirror's copy, the leader itself appends the source's records (mirror.go). Package mirror defines the words of mirrors.
 //
 // # How a leadership moves
 //
-// If the old leader still works, its successor first copies all records that were acknowledged with acks=1, so that none are
-// lost (handover.go). Consumers learn of the new leader epoch a little before or after the broker does. Where it is safe, the
-// broker spares them the error for a wrong epoch (consumer_epochs.go).
+// If the old leader still works, its successor first replicates all records that were acknowledged with acks=1, so that none are
+// lost. That is a "hand-over" (handover.go). Consumers learn of the new leader epoch a little before or after the broker does.
+// Where it is safe, the broker spares them the error for a wrong epoch (consumer_epochs.go).
 //
 // # How a replica that may have lost records is elected
 //
@@ -53,7 +55,7 @@
 // # How a damaged replica heals
 //
 // A leader whose log is damaged leaves the leadership to a replica that has the records (step_down.go). Leader or not, the replica
-// then copies the damaged offsets from the others (repairs.go). docs/design/damage.md has the reasons.
+// then fetches the damaged offsets from the others (repairs.go). docs/design/damage.md has the reasons.
 //
 // # Parts
 //

@@ -77,8 +77,8 @@ type groupKey struct {
 type fetcherGroup struct {
 	groupKey
 	fetchers []*fetcher // after maxPerGroup was lowered, there are more until the extra fetchers have passed their partitions on
-	// producers tells whether producers or coordinators wait for these fetchers. If so, the fetchers copy large backlogs more
-	// slowly (catch_up.go). Any goroutine may use it.
+	// producers tells whether producers or coordinators wait for these fetchers. If so, the fetchers replicate large backlogs
+	// more slowly (catch_up.go). Any goroutine may use it.
 	producers pacing.Producers
 }
 

@@ -5,9 +5,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// A mirror copies topics from another cluster. A drill tests whether this cluster could take over: the copy ends, clients
-// write to the topic for a while, and afterwards their records are discarded. When the copy ends, the leader calls EndMirror,
-// which appends abort markers for the copied transactions that are still open.
+// When a drill begins, the leader calls EndMirror, which appends abort markers for the copied transactions that are still open.
 
 // EndOffsetBeforeDrill returns the log's end offset without the records of the drill. It changes nothing: the log is truncated to that
 // offset later, when the drill ends. Call it after EndMirror, and before the first write of the drill.

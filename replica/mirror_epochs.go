@@ -2,8 +2,8 @@ package replica
 
 import "github.com/gracchus-mq/gracchus/config/mirrorconfig"
 
-// A mirror copies a topic from another cluster, the source. The copied batches keep the source's leader epochs. The controller
-// puts the epoch of the leader here far above those, so a batch's epoch shows in which cluster it was written. For example:
+// Copied batches keep the source's leader epochs. The controller puts the epoch of the leader here far above those, so a
+// batch's epoch shows in which cluster it was written. For example:
 //
 //	      7   the source's epoch
 //	 50,007   LastCopiedEpoch, halfway between: batches up to this epoch count as copied

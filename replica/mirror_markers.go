@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// A mirror, which copies topics between clusters, can make a topic read-only. This file decides which transaction markers such a
-// topic still takes. The error matters: a coordinator gives a marker up after PolicyViolation, and repeats it after the others.
+// This file decides which transaction markers a topic still takes after a mirror has made it read-only. The error matters: a
+// coordinator gives a marker up after PolicyViolation, and repeats it after the others.
 //
 // A mirrored topic can have open transactions from the source cluster, and local ones that were written in this cluster. Their leader
 // epochs tell them apart: copied batches keep the source's epochs, and the mirror raises the local epoch far above those.

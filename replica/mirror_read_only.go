@@ -12,12 +12,11 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// A mirror copies topics between clusters. Clients cannot write to a topic in two cases:
+// Clients cannot write to a topic in two cases:
 //
-//   - The topic is a copy that follows the other cluster. The exception is a "drill", the test of a fail-over: the mirror then
-//     pauses, and clients may write.
-//   - The topic is fenced, because it moves to the other cluster. Its log then grows only by the markers of transactions that
-//     are still open. That lets the other cluster copy all of it.
+//   - The topic is a mirror's copy, and not in a drill.
+//   - The topic is fenced. Its log then grows only by the markers of transactions that are still open. That lets the other
+//     cluster copy all of it.
 
 // checkWritable returns an error if a client's batch is refused, because the topic is fenced or is itself a mirror's copy. The
 // caller holds logMu.

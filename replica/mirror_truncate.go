@@ -9,15 +9,13 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// A mirror copies topics from another cluster, the source. Such a topic is "discarding" while it drops the records that the source
-// lacks. For that, the leader must truncate its own log.
+// A mirror's copy is "discarding" while it drops the records that the source lacks. For that, the leader must truncate its own
+// log.
 //
 // A "leadership" is the time in which this broker leads a partition without interruption, and may span several leader epochs.
 // A leader's log never shrinks within a leadership. The leader therefore only prepares the truncation. When it gets its next
 // leader epoch, it truncates the log and begins a new leadership. To followers, consumers, share groups and tiered storage, that
 // looks like an unclean election.
-//
-// A role is this broker's state in a partition, as leader or follower. A new leader epoch replaces the role.
 
 // preparedTruncation is a truncation at offset that waits for the next leader epoch.
 type preparedTruncation struct {

@@ -10,12 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage"
 )
 
-// This file begins and ends the move of a partition between log directories. In between, the mover (mover.go) copies the
-// log in the background. When the copy is nearly complete, mover.switchToCopy makes the partition use the copy.
-//
-// A role says whether the replica leads or follows, and which log it uses. A role is never changed, only replaced. p.roleState holds
-// a pointer to the current one, and three locks: changeMu for a whole role change, logMu to keep appends out, and swapMu for
-// replacing the pointer.
+// This file begins and ends the move of a partition between log directories. In between, the mover (mover.go) fills the future log
+// in the background. When that is nearly complete, mover.switchToCopy makes the partition use it.
 
 // MoveToDir begins to move a partition to another log directory of this broker (KIP-113). Reads and
 // appends go on. A running move to another directory is cancelled. If the partition is already in dir,
@@ -59,8 +55,9 @@ func (r *Replicas) MoveToDir(tp protocol.TopicPartition, dir string) error {
 // maxFinalCopy is the approximate limit of the bytes that are copied while appends wait.
 const maxFinalCopy = 4 << 20
 
-// errCannotSwitchYet means that the copy cannot replace the log at this moment. The mover then tries again. The text names the usual
-// cause: records arrive faster than they are copied. The error also covers a partition that is in the middle of another change.
+// errCannotSwitchYet means that the future log cannot replace the log at this moment. The mover then tries again. The text names the
+// usual cause: records arrive faster than they are copied. The error also covers a partition that is in the middle of another
+// change.
 var errCannotSwitchYet = errors.New("the copy of the log lacks records")
 
 // switchToCopy ends a move if nearly everything is copied. It copies the rest while nothing is appended, and
@@ -70,14 +67,15 @@ func (m *mover) switchToCopy(move *storage.Move) error {
 	if p == nil {
 		return fmt.Errorf("%v was deleted: %w", move.Partition(), kerr.UnknownTopicOrPartition)
 	}
-	// The caller has just synced the copy, which took a while. Copy what was appended meanwhile, before appends have to wait.
+	// The caller has just synced the future log, which took a while. Copy what was appended meanwhile, before appends have to
+	// wait.
 	if _, err := catchUp(move); err != nil {
 		return err
 	}
 	p.roleState.changeMu.Lock()
 	next, err := p.replaceLog(move)
 	if err == nil {
-		m.fetchers.assign(p, next) // moves a follower to the new directory's fetcher
+		m.fetchers.assign(p, next)
 	}
 	p.roleState.changeMu.Unlock()
 	if err != nil {
@@ -91,7 +89,8 @@ func (m *mover) switchToCopy(move *storage.Move) error {
 	return nil
 }
 
-// catchUp copies the records that the copy still lacks. It gives up, with done = false, after more than maxFinalCopy bytes.
+// catchUp copies the records that the future log still lacks. It gives up, with done = false, after more than maxFinalCopy
+// bytes.
 func catchUp(move *storage.Move) (done bool, err error) {
 	for copied := 0; copied <= maxFinalCopy; {
 		n, done, err := move.Next(maxFinalCopy)
@@ -114,7 +113,6 @@ func (p *Partition) replaceLog(move *storage.Move) (next *role, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// Wake the requests that wait for the partition.
 	p.Committer.announce(next, allChanges, nil)
 	return next, nil
 }
@@ -139,7 +137,8 @@ func (p *Partition) replaceLogLocked(move *storage.Move) (*role, error) {
 		return nil, errCannotSwitchYet
 	}
 	if old.Flusher.SyncedOffset() > durableInCopy {
-		// The old log has durable records that are not durable in the copy. With flush.messages, clients may rely on them.
+		// The old log has durable records that are not durable in the future log. With flush.messages, clients may rely on
+		// them.
 		if err := move.Sync(); err != nil {
 			return nil, err
 		}

@@ -15,22 +15,22 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// moveRetryDelay is how long the mover waits if a copy cannot replace its log yet.
+// moveRetryDelay is how long the mover waits if a future log cannot replace the old log yet.
 const moveRetryDelay = 100 * time.Millisecond
 
 // moveRepairDelay is how long it waits after a move has met damage.
 const moveRepairDelay = time.Second
 
-// mover copies partitions to other log directories. There is one goroutine for each target directory
-// with moves. It finishes one partition before it begins the next, so that space on the old disk is freed early.
-// A partition that grows faster than it is copied goes to the end of the queue.
+// mover moves partitions to other log directories. There is one goroutine for each target directory with moves. It finishes one
+// partition before it begins the next, so that space on the old disk is freed early. A partition that grows faster than it is
+// copied goes to the end of the queue.
 //
 // Concurrency: mu guards the fields below it.
 type mover struct {
 	logger         *slog.Logger
 	rate           *quota.Replication // replica.alter.log.dirs.io.max.bytes.per.second, for all directories together
 	chunksPerPause int                // how many chunks are copied between two pauses for producers
-	table          *table             // this broker's partitions
+	table          *table
 	shared         *shared
 	fetchers       *fetcherPool // the replica fetchers; may be nil
 	tasks          async.Group

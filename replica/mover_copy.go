@@ -10,8 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/storage"
 )
 
-// This file copies a log to another log directory while appends go on.
-
 const (
 	// maxCopyBytes is the most bytes that the mover copies at a time.
 	maxCopyBytes = 8 << 20
@@ -19,7 +17,7 @@ const (
 	minCopyChunk = 64 << 10
 )
 
-// copy copies the records that the log has at the call, and makes the copy durable.
+// copy copies the records that the log has at the call, and makes the future log durable.
 func (m *mover) copy(ctx context.Context, move *storage.Move) error {
 	syncs := backgroundSync{sync: move.Sync} // lets the disk write earlier chunks while later ones are copied
 	copyErr := m.copyChunks(ctx, move, &syncs)
@@ -44,7 +42,7 @@ func (m *mover) copyChunks(ctx context.Context, move *storage.Move, syncs *backg
 		pauseForProducers := !m.rate.Limited() && m.shared.producers.Active()
 		most := int64(maxCopyBytes)
 		if pauseForProducers {
-			most = chunkBytes // 1 MiB
+			most = chunkBytes
 		}
 		size, wait := m.rate.Next(time.Now(), minCopyChunk, most) // the throttle allows size bytes now, or demands a wait
 		if wait > 0 {
@@ -55,7 +53,7 @@ func (m *mover) copyChunks(ctx context.Context, move *storage.Move, syncs *backg
 			continue
 		}
 		begun := time.Now()
-		endBefore := move.EndOffset() // of the copy
+		endBefore := move.EndOffset() // of the future log
 		lagBefore := move.Lag()
 		n, caughtUp, err := move.Next(int32(size)) // copies one chunk, of n bytes
 		if err != nil {
@@ -70,7 +68,7 @@ func (m *mover) copyChunks(ctx context.Context, move *storage.Move, syncs *backg
 			break
 		}
 		if pauseForProducers {
-			// The pacer skips the pause if records arrive so fast that the copy might never catch up.
+			// The pacer skips the pause if records arrive so fast that the future log might never catch up.
 			copied := move.EndOffset() - endBefore
 			arrived := copied + move.Lag() - lagBefore // the records that were appended to the original meanwhile
 			work := pacing.Work{Bytes: n, Took: time.Since(begun), Copied: copied, Arrived: arrived}

@@ -11,8 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// This file serves ListOffsets and OffsetForLeaderEpoch. A role says whether this broker leads or follows the partition,
-// in which epoch, and with which log. Each request loads the role once, and checks that the role allows the request.
+// This file serves ListOffsets and OffsetForLeaderEpoch. Each request loads the role once, and checks that the role allows the
+// request.
 
 // Special timestamps in ListOffsets.
 const (
@@ -89,7 +89,6 @@ func (r *role) visibleTo(tp protocol.TopicPartition, req ListOffsetsRequest) vis
 	return visible
 }
 
-// listOffsets implements ListOffsets and SearchOffsets.
 func (p *Partition) listOffsets(req ListOffsetsRequest, search timestampSearch) (ListedOffset, error) {
 	r := p.roleState.Load()
 	if err := r.checkRequest(p.tp, !req.FollowerAllowed, req.CurrentLeaderEpoch); err != nil {
@@ -97,8 +96,6 @@ func (p *Partition) listOffsets(req ListOffsetsRequest, search timestampSearch) 
 	}
 	log := r.log
 	visible := r.visibleTo(p.tp, req)
-	// If a mirror copies the topic from another cluster, withSourceEpoch replaces a result's leader epoch by that of the source's
-	// records. For other topics it changes nothing.
 	switch req.Timestamp {
 	case Latest:
 		if visible.errLagging != nil {

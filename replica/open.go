@@ -44,8 +44,8 @@ func (o *logOpener) readConfigsForNewLogs(ctx context.Context, changes []RoleCha
 	return configs
 }
 
-// noteMissing finds the logs that are not here, although an earlier process of this broker may have had them. It records them
-// as "in doubt", which means that the new, empty log may lack records that this broker has acknowledged.
+// noteMissing finds the logs that are not here, although an earlier process of this broker may have had them. It puts the new,
+// empty logs in doubt.
 func (o *logOpener) noteMissing(changes []RoleChange) {
 	if o.topicExisted == nil {
 		return

@@ -17,8 +17,7 @@ func (r *Roles) dirFailed(_ string, partitions []protocol.TopicPartition) {
 	defer r.events.deliver()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	// End the roles in parallel. A change can get stuck on the failed disk. Once it is overdue, run calls timedOut and stops waiting
-	// for it. If the change ends after all, finishedLate is called.
+	// End the roles in parallel. A change can get stuck on the failed disk.
 	partitionChanges{
 		n:       len(partitions),
 		workers: r.workers,
@@ -54,8 +53,8 @@ func (r *Roles) endRoleAfterDirFailure(tp protocol.TopicPartition) {
 	}
 }
 
-// Withdraw stops serving and copying the partitions of a topic, and keeps their logs. Call it when
-// the topic begins to use tiered storage while this broker has that turned off (see Config.LacksTiering).
+// Withdraw stops serving and replicating the partitions of a topic, and keeps their logs. Call it when the topic begins to use
+// tiered storage while this broker has that turned off (see Config.LacksTiering).
 func (r *Roles) Withdraw(topic string) {
 	var partitions []protocol.TopicPartition
 	defer r.events.deliver()

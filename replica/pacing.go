@@ -7,13 +7,14 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 )
 
-// While producers are active, a background copy of a log pauses from time to time, so that it does not slow them down. A
-// throttled copy does not use these pauses, because then the administrator alone decides the speed.
+// While producers are active, a replica that catches up or moves pauses from time to time, so that it does not slow them down.
+// A throttled one does not use these pauses, because then the administrator alone decides the speed.
 
-// chunkBytes is the usual size of a chunk: what a replica copies at a time when it catches up, or moves to another log directory.
+// chunkBytes is the usual size of a chunk: what a replica transfers at a time when it catches up, or moves to another log
+// directory.
 const chunkBytes = 1 << 20
 
-// copyRule returns the rule for a copy that pauses after chunksPerPause chunks of chunkSize bytes. Package pacing calls a chunk
+// copyRule returns the rule for a transfer that pauses after chunksPerPause chunks of chunkSize bytes. Package pacing calls a chunk
 // a "step". Batches are not divided, so a chunk can be smaller than chunkSize. Half of chunkSize therefore counts as a whole chunk.
 //
 // A pause lasts as long as a chunk took on average. MaxPause prevents a long pause after a disk or a leader has hung.

@@ -31,11 +31,11 @@ type Partition struct {
 	traffic  *traffic // the counters of the topic
 	internal bool     // the topic belongs to a coordinator
 
-	roleState roleState       // whether this broker leads or follows, with the epoch and the log
-	watchers  watchers        // the fetches that wait for changes
-	Committer Committer       // moves a leader's high watermark, and completes the produces that wait for it
-	tracker   followerTracker // knows a leader's followers, and changes the ISR
-	copier    copier          // changes a follower's log
+	roleState roleState
+	watchers  watchers
+	Committer Committer
+	tracker   followerTracker
+	copier    copier
 
 	fetcher           *fetcher         // nil unless this broker is a follower; guarded by fetcherPool.mu
 	electionStopwatch stopwatch        // how long an election has waited for absent replicas; see elections.trackWait

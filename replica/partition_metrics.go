@@ -7,13 +7,12 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
-// writePartitions writes the metrics of each partition on this broker. A row is a partition with its role at one moment. Its
-// method spare returns the number of in-sync replicas minus min.insync.replicas.
+// writePartitions writes the metrics of each partition on this broker.
 func writePartitions(w *metrics.Writer, rows []row) {
 	gauge := func(name, help string, value func(*row) int64) {
 		w.Family(name, metrics.GaugeKind, help)
 		for i := range rows {
-			if p := &rows[i]; p.goneErr == nil { // goneErr is set if the partition was deleted, or its log directory has failed
+			if p := &rows[i]; p.goneErr == nil {
 				w.IntOf(value(p), p.labels)
 			}
 		}

@@ -13,10 +13,10 @@ import (
 // It has no state of its own. The followers' progress and the ISR are valid for one leader epoch only, so they are part of the
 // leader's role. Within an epoch only the tracker changes the ISR, by replacing the role under roleState.swapMu.
 type followerTracker struct {
-	shared    *shared    // what all partitions of the broker have in common
-	roleState *roleState // holds the current role
-	watchers  *watchers  // the requests that wait for a change of the partition
-	committer *Committer // advances the high watermark
+	shared    *shared
+	roleState *roleState
+	watchers  *watchers
+	committer *Committer
 }
 
 // FollowerState is what a Fetch request says about the follower that sends it.
@@ -101,7 +101,7 @@ func (t *followerTracker) applyFollowerProgress(tracked *followers, id int32, to
 	if watermarkMoved {
 		t.committer.announce(r, Commits, toWake)
 	}
-	t.committer.completeCopiedProduces() // those whose records all in-sync replicas now have
+	t.committer.completeCopiedProduces()
 	if shouldJoin {
 		t.proposeISR(func(r *role) []int32 {
 			if !t.shouldJoinISR(r, id) { // check again, because swapMu was released in between

@@ -21,7 +21,7 @@ import (
 // KafkaStorageError. A follower below the local start offset gets OffsetMovedToTieredStorage,
 // together with the high watermark and the log start offset.
 func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
-	r := p.roleState.Load() // whether this broker leads or follows, with the epoch and the log
+	r := p.roleState.Load()
 	if err := p.checkRead(r, &req); err != nil {
 		return noReadResult, err
 	}
@@ -153,7 +153,6 @@ func (p *Partition) readForFollower(r *role, req *ReadRequest, result ReadResult
 	return result, nil
 }
 
-// isBetween reports whether low ≤ offset ≤ high.
 func isBetween(offset, low, high int64) bool { return low <= offset && offset <= high }
 
 // readForConsumer reads a consumer's batches. result has the log's offsets so far.

@@ -19,8 +19,7 @@ type ReadRequest struct {
 	LastFetchedEpoch   int32
 	// ReplicaID is the id of the follower that fetches, or Consumer.
 	ReplicaID int32
-	// Follower is set only for a follower. Follower.New is true for a request that has just arrived, and false if the request is
-	// read again, for example after it has waited for records. Only a new request counts as a report of the follower's position.
+	// Follower is set only for a follower.
 	Follower FollowerState
 	// FollowerAllowed lets a consumer read from a follower (KIP-392, Fetch 11).
 	FollowerAllowed bool

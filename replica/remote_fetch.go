@@ -40,7 +40,7 @@ func (p *Pending) Expire() {
 // records if they are downloaded, and result.Pending otherwise.
 func (t TieredLog) completeRead(req *ReadRequest, result ReadResult) (ReadResult, error) {
 	p := t.partition
-	if req.fromFollower() { // a follower does not copy remote records; the error below makes it skip them
+	if req.fromFollower() { // a follower does not fetch remote records; the error below makes it skip them
 		moved := noReadResult
 		moved.HighWatermark = result.HighWatermark
 		moved.LogStart = result.LogStart

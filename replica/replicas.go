@@ -18,13 +18,13 @@ import (
 // Replicas holds the partitions that this broker hosts. Its own methods find partitions, report on them, and run the periodic
 // checks. Its parts, such as Roles, do the rest. They get their dependencies in New, and have no pointer back to the Replicas.
 type Replicas struct {
-	Roles     Roles        // makes this broker leader or follower of partitions, stops them and deletes them
-	Skips     Skips        // gives up damaged records for an operator
-	mover     *mover       // moves partitions to other log directories
-	fetchers  *fetcherPool // copy partitions from their leaders; nil without peers
+	Roles     Roles
+	Skips     Skips // gives up damaged records for an operator
+	mover     *mover
+	fetchers  *fetcherPool // replicate partitions from their leaders; nil without peers
 	elections *elections   // decide whether a replica that may have lost records may lead; nil without peers
-	repairs   *repairs     // heal damaged logs
-	stepDowns *stepDowns   // give up the leaderships of damaged logs
+	repairs   *repairs
+	stepDowns *stepDowns
 	tasks     async.Group
 
 	// The parts share these.
@@ -132,8 +132,8 @@ func (r *Replicas) addRepairParts(cfg Config) {
 	r.store.Damage.OnFound(func() { async.Signal(r.stepDowns.wakeup) })
 }
 
-// Start starts the background work: syncing partitions with flush.messages, repairing damaged logs, copying the
-// partitions that this broker follows, and checking the ISRs of those that it leads.
+// Start starts the background work: syncing partitions with flush.messages, repairing damaged logs, replicating the partitions
+// that this broker follows, and checking the ISRs of those that it leads.
 func (r *Replicas) Start(context.Context) error {
 	r.shared.syncer.start()
 	r.mover.start()

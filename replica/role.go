@@ -80,7 +80,7 @@ func (r *role) hasLedSince(epoch int32) bool {
 	return r.leads() && r.leadingSince <= epoch && epoch <= r.leaderEpoch
 }
 
-// following reports whether this broker has to copy the partition from its leader.
+// following reports whether this broker has to replicate the partition from its leader.
 func (r *role) following() bool {
 	if r.goneErr != nil || r.log == nil || r.stopped {
 		return false

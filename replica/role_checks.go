@@ -8,8 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// These checks decide whether this broker's role in a partition, leader or follower, lets it serve a request.
-
 // checkReplica returns an error unless this broker hosts the partition, as leader or follower, in the leader epoch that a
 // request names (KIP-320). NoEpoch matches every epoch.
 func (r *role) checkReplica(tp protocol.TopicPartition, epoch int32) error {
@@ -34,7 +32,7 @@ func (r *role) checkLeader(tp protocol.TopicPartition, epoch int32) error {
 	if !r.leads() {
 		return notLeaderError(tp)
 	}
-	if r.log.Tier.EndUnknown() { // the local log was lost, and tiered storage has yet to say where the records end
+	if r.log.Tier.EndUnknown() {
 		return unknownEndError(tp)
 	}
 	return nil

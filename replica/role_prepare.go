@@ -15,8 +15,8 @@ import (
 
 // This file builds a partition's next role, as leader or follower, from its entry in a LeaderAndIsr request. No append runs meanwhile.
 //
-// An elected replica whose log may have lost records, for example in a power failure, does not lead at once. It first asks the other
-// replicas whether they have more. Meanwhile its election is "pending".
+// An elected replica whose log is in doubt does not lead at once. It first asks the other replicas whether they have more. Meanwhile
+// its election is "pending".
 
 // prepareRole opens the partition's log, readies it for leading or following, and returns the new role. The results are:
 //
@@ -25,7 +25,7 @@ import (
 //   - Both: the role applies, but the controller gets the error. An election is pending, or the log directory has failed.
 //   - Neither: the current role stays, because the change is outdated or only brings the topic's id.
 //
-// mirrorTruncation is nil, unless a mirror of another cluster has asked the leader to truncate its log in its next epoch.
+// mirrorTruncation is nil, unless a mirror has asked the leader to truncate its log in its next epoch.
 func (r *Roles) prepareRole(
 	c *RoleChange, current *role, mirrorTruncation *preparedTruncation, configs map[string]topicConfig,
 ) (*role, error) {

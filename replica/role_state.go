@@ -14,7 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// roleState holds a partition's current role, which says whether this broker leads or follows, in which epoch, and with which log.
+// roleState holds a partition's current role.
 //
 // A role is immutable: a change stores a new one. Readers load it without a lock. A reader that gets the old role during a
 // change could just as well have run before the change.
@@ -40,8 +40,8 @@ type roleState struct {
 	// reportedOffline is true if this broker has told the controller that the replica is offline, because its
 	// disk hangs.
 	reportedOffline atomic.Bool
-	// mirroring is true while a mirror copies the partition from another cluster, from BeginMirror to EndMirror. It is also reset
-	// whenever this broker begins a new leadership.
+	// mirroring is true while a mirror copies the partition, from BeginMirror to EndMirror. It is also reset whenever this broker
+	// begins a new leadership.
 	mirroring atomic.Bool
 	// truncation is nil, unless a mirror has asked that the leader truncates its log when its next epoch begins (mirror_truncate.go).
 	truncation atomic.Pointer[preparedTruncation]

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// A partition's role says whether this broker leads or follows. This file replaces the role, and tells the requests that wait.
+// This file replaces a partition's role, and tells the requests that wait.
 
 // setRole swaps the role and notifies everything that waits for the partition. change gets the current role and returns the next
 // one, or nil to keep the current one. If change returns both a role and an error, setRole applies the role and returns the error.
@@ -52,7 +52,7 @@ func (p *Partition) beginLeadership(next *role) {
 	// The previous leader may have acknowledged any record that the log has now.
 	logEnd := next.epochStart // the new epoch starts at the log end offset
 	p.Committer.acks.end.Store(logEnd)
-	// A mirror, which copies the partition from another cluster, must call BeginMirror again in each leadership.
+	// A mirror must call BeginMirror again in each leadership.
 	p.roleState.mirroring.Store(false)
 	p.electionStopwatch.reset() // or the wait of a later election would count as over
 }

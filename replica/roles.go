@@ -14,7 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file applies LeaderAndIsr requests, which give this broker its role in each partition: leader or follower.
+// This file applies LeaderAndIsr requests.
 
 // RoleChange is one partition of a LeaderAndIsr request.
 type RoleChange struct {
@@ -40,13 +40,13 @@ type RoleChange struct {
 // Roles makes the changes that the controller and failed disks ask for: it gives partitions their roles,
 // stops them and deletes them. Safe for concurrent use.
 type Roles struct {
-	shared      *shared // what all partitions share, such as this broker's id
+	shared      *shared
 	store       *storage.Store
-	table       *table // the partitions on this broker
+	table       *table
 	events      *events
 	fetchers    *fetcherPool // may be nil
 	elections   *elections   // may be nil
-	mover       *mover       // moves logs between log directories
+	mover       *mover
 	handOvers   handOvers
 	logs        logOpener
 	workers     int    // how many partitions are changed at a time
@@ -86,7 +86,7 @@ func (r *Roles) Apply(ctx context.Context, controllerEpoch int32, changes []Role
 	if err := r.ObserveController(controllerEpoch); err != nil {
 		return nil, err
 	}
-	r.handOvers.beforeRoles(ctx, changes) // in a planned move, the next leader first copies the acknowledged records
+	r.handOvers.beforeRoles(ctx, changes) // in a planned move, the next leader first replicates the acknowledged records
 
 	configs := r.logs.readConfigsForNewLogs(ctx, changes) // reads ZooKeeper, so take no lock yet
 	errs, err = r.applyAll(controllerEpoch, changes, configs)
@@ -144,7 +144,7 @@ func (r *Roles) checkController(epoch int32) error {
 
 // applyRole applies the change of one partition. configs has the configurations of the topics that need a new log.
 func (r *Roles) applyRole(c *RoleChange, configs map[string]topicConfig) error {
-	if err := r.shared.guards.checkRole(c.Partition); err != nil { // refuses the logs that this broker must not change
+	if err := r.shared.guards.checkRole(c.Partition); err != nil {
 		return err
 	}
 	p, err := r.findOrAddPartition(c)
@@ -161,7 +161,7 @@ func (r *Roles) applyRole(c *RoleChange, configs map[string]topicConfig) error {
 	}
 	// The two results are independent. next is the role that now applies, or nil if it has not changed. err is for the controller.
 	next, err := p.setRole(func(current *role) (*role, error) {
-		mirrorTruncation := p.roleState.truncation.Load() // nil unless a mirror has asked the leader to truncate its log
+		mirrorTruncation := p.roleState.truncation.Load()
 		return r.prepareRole(c, current, mirrorTruncation, configs)
 	})
 	if err == nil {
@@ -211,12 +211,12 @@ func (p *Partition) comeBackOnline(c *RoleChange) bool {
 
 // startRole starts the work that follows from the partition's new role next. The caller holds the partition's changeMu.
 func (r *Roles) startRole(p *Partition, next *role, c *RoleChange) {
-	r.fetchers.assign(p, next)       // starts, moves or stops the fetching
+	r.fetchers.assign(p, next)
 	if next.pendingElection != nil { // this broker was elected, but must first compare its log with the other replicas
 		r.elections.add(p, next)
 	}
 	if c.Recovering && next.pendingElection == nil {
-		p.tracker.reportRecovered() // asks the controller to end the state Recovering
+		p.tracker.reportRecovered()
 	}
 	r.events.announce(p.tp, next)
 	if next.log == nil {

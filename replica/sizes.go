@@ -8,8 +8,8 @@ type Sizes struct {
 	Fetchers func(others int) int
 	// ResponseBytes is the memory for the fetch responses of all fetchers together. 0 means no limit.
 	ResponseBytes int64
-	// CopySteps paces a replica that catches up or moves to another disk. Such a replica copies its log piece by piece, and pauses
-	// after this many pieces, to leave processor time to producers.
+	// CopySteps paces a replica that catches up or moves to another disk. Such a replica transfers its log piece by piece, and
+	// pauses after this many pieces, to leave processor time to producers.
 	CopySteps int
 	// Workers is how many partitions become leader or follower in parallel. It is also how many logs one fetcher syncs to
 	// disk in parallel.

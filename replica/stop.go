@@ -39,7 +39,7 @@ func (r *Roles) StopReplicas(ctx context.Context, controllerEpoch int32, changes
 	r.handOvers.beforeDeletions(ctx, changes)
 	// Tiered storage must learn of a deleted topic before its logs go. That writes to ZooKeeper, so take no lock yet.
 	announceErrs := r.announceDeletions(ctx, changes)
-	defer r.events.deliver() // tells the subscribers of the role changes, after r.mu is released
+	defer r.events.deliver()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err := r.checkController(controllerEpoch); err != nil { // again, because a newer controller may have come meanwhile
@@ -49,8 +49,7 @@ func (r *Roles) StopReplicas(ctx context.Context, controllerEpoch int32, changes
 	var stops requestPart
 	deletions := deletionsByDir{}
 	for i, c := range changes {
-		// A stray log is one that the cluster's metadata does not know after a restore from a backup. Its role may end, but
-		// only the operator may delete it.
+		// The role of a stray log (guard.go) may end, but only the operator may delete the log.
 		keepsLog := !c.Delete || r.shared.guards.isStray(c.Partition)
 		switch {
 		case keepsLog:

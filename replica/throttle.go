@@ -57,8 +57,7 @@ func parsesAs(text string, number int32) bool {
 	return err == nil && int32(n) == number
 }
 
-// In the following methods, a followerTracker is the leader's side of a partition, and a copier is the follower's side. A role
-// has the partition's log and ISR.
+// In the following methods, a followerTracker is the leader's side of a partition, and a copier is the follower's side.
 
 // throttled reports whether the leader's throttle applies to the partition. That is so if the topic's
 // leader.replication.throttled.replicas names this broker, the leader. It does not matter which follower fetches.

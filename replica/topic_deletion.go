@@ -22,11 +22,11 @@ func (r *Roles) announceDeletions(ctx context.Context, changes []StopChange) map
 		return nil
 	}
 	results := map[string]error{}
-	var timeoutErr error // the error of a call that has timed out
+	var timeoutErr error
 	for _, c := range changes {
 		topic := c.Partition.Topic
 		_, done := results[topic]
-		// A log is stray if the cluster's metadata was restored from a backup that does not know it. It must not be deleted.
+		// A stray log (guard.go) must not be deleted.
 		if done || !c.deletesTopic() || r.shared.guards.isStray(c.Partition) {
 			continue
 		}
@@ -48,7 +48,7 @@ func (r *Roles) announceDeletions(ctx context.Context, changes []StopChange) map
 		}
 		if err != nil {
 			err = fmt.Errorf("prepare the deletion of the remote segments of %s: %w: %w", topic, err, kerr.KafkaStorageError)
-			r.askForRoles() // asks the controller to repeat its requests
+			r.askForRoles()
 		}
 		results[topic] = err
 	}

@@ -76,7 +76,6 @@ func (t *topics) leave(name string) {
 	}
 }
 
-// namedTraffic is the traffic of a topic.
 type namedTraffic struct {
 	topic  string
 	labels metrics.Labels
@@ -171,7 +170,7 @@ func (p *Partition) CountSent(bytes int, replicaID int32) {
 	case bytes == 0:
 	case replicaID == Consumer:
 		p.traffic.byKind[bytesOut].Add(int64(bytes))
-	default: // a follower
+	default:
 		p.shared.replicatedOut.Add(int64(bytes))
 		if throttle := p.shared.throttles.Leader; throttle.Limited() && p.tracker.throttled(p.roleState.Load()) {
 			throttle.Record(bytes, time.Now())

@@ -86,7 +86,7 @@ type watch struct {
 // When the partition is deleted or its directory fails, w gets a last notification, at once if that has happened already.
 func (p *Partition) Watch(w Watcher, token uint32, awaitedKinds Changes) {
 	p.watchers.add(watch{watcher: w, token: token, awaitedKinds: awaitedKinds})
-	if p.roleState.Load().goneErr != nil { // the partition was deleted, or its directory has failed
+	if p.roleState.Load().goneErr != nil {
 		const isAwaited = true // every watcher awaits such a change
 		if goOn := w.Changed(token, isAwaited); goOn != nil {
 			go goOn()

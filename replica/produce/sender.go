@@ -1,6 +1,5 @@
-// Package produce writes a broker's own batches to partitions of ordinary topics, on whichever broker
-// leads them. These are the dead letters of share groups, the records of __remote_log_metadata, and the copies that a relay topic
-// passes on to its target topics. The package is not a stable API.
+// Package produce writes a broker's own batches to partitions of ordinary topics, on whichever broker leads them. These are dead
+// letters, the records of __remote_log_metadata, and the records that a relay forwards. The package is not a stable API.
 //
 // A Gracchus leader requires no ACL on the topic for these batches, and counts them against no quota. A Kafka leader treats
 // them like those of a client. The partition must not belong to a relay topic.

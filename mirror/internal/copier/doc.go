@@ -1,4 +1,5 @@
-// Package copier copies records from a mirror's source cluster into the partitions that this broker leads.
+// Package copier copies records from a mirror's source cluster into the partitions that this broker leads. Package mirror defines
+// the words of mirrors.
 //
 // A [Copier] finds each partition's leader at the source, and hands the partition to the fetcher for that broker. The fetcher
 // compares both logs before it appends (rules.go). After any error it hands the partition back, and the Copier starts over
@@ -8,9 +9,8 @@
 // "slow" fetcher (slow.go). The backlog of a distant source comes over several connections (read_ahead.go). Responses that name
 // topics without their ids get an extra check (identity.go). The Copier also detects partitions that make no progress (stall.go).
 //
-// Two findings stop a partition. It is "diverged" if its log differs from the source's. It is "stale" if the source's
-// compaction has removed tombstones or markers before they were copied. A gap in the offsets can raise a "doubt", the suspicion
-// that the partition is stale (doubt.go). A goroutine, the verifier, then compares both logs.
+// A gap in the offsets can raise a "doubt", the suspicion that the partition is stale (doubt.go). A goroutine, the verifier, then
+// compares both logs.
 //
 // A "stop mark" in the topic's settings tells later leaders that a partition is diverged or stale. The mark "stale" is stored as
 // soon as there is a doubt. A new leader cannot tell whether the doubt was confirmed, so it verifies the partition again.

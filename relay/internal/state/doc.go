@@ -1,12 +1,12 @@
-// Package state holds what the leader of a relay partition knows. That leader reads the producers' records from the
-// partition's log, and copies them to target topics. The state consists of:
+// Package state holds what the leader of a relay partition knows. Package relay defines the words of relay topics. The state
+// consists of:
 //
 //   - the position up to which the log is read;
-//   - the records that wait: "timers" wait for their due time, and "half messages" for their producer to commit or abort them;
-//   - the latest such decisions of producers;
+//   - the timers and half messages that wait, in a table whose indexes are called slots;
+//   - the latest decisions about such records;
 //   - the ids of recent records, for deduplication;
-//   - for each target partition, a queue of the copies that are still to be written, and a link to the receipts of the
-//     written ones.
+//   - for each target partition, a queue of the records that are still to be forwarded, and a link to the receipts of the
+//     forwarded ones.
 //
 // The state does not hold the records' bytes, called payloads. It refers to them by their offsets in the partition's log,
 // called locations.
