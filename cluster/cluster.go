@@ -1,6 +1,7 @@
-// Package cluster holds this broker's view of the cluster: the live brokers, the controller, and the leader of each
-// partition. The controller's UpdateMetadata requests change the view. Package failover, which detects network failures between
-// brokers, adds two things: which links are broken, and the partition states that the controller could not send over such a link.
+// Package cluster holds this broker's view of the cluster: the live brokers, the controller, and the leader of each partition.
+// The controller's UpdateMetadata requests change the view. Package failover adds two things: which links are broken, and the
+// partition states that the controller could not send over such a link. That package defines the words of fail-over, such as
+// probe, vote and evict.
 package cluster
 
 import (
@@ -73,7 +74,7 @@ type Topic struct {
 
 // Partition returns the partition with this number.
 func (t *Topic) Partition(id int32) (*Partition, bool) {
-	if id >= 0 && int(id) < len(t.Partitions) && t.Partitions[id].ID == id { // the usual case: there is no gap
+	if id >= 0 && int(id) < len(t.Partitions) && t.Partitions[id].ID == id {
 		return &t.Partitions[id], true
 	}
 	i, found := searchPartition(t.Partitions, id)
@@ -83,7 +84,6 @@ func (t *Topic) Partition(id int32) (*Partition, bool) {
 	return &t.Partitions[i], true
 }
 
-// searchPartition returns the index that a partition has or would have in a sorted list.
 func searchPartition(sorted []Partition, id int32) (i int, found bool) {
 	return sort.Find(len(sorted), func(i int) int { return cmp.Compare(id, sorted[i].ID) })
 }

@@ -6,18 +6,17 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// LinkReport tells the controller which brokers, and which network links between brokers, have failed. Brokers probe each other,
-// and store a vote in ZooKeeper when a probe fails. Package failover builds the report from these votes. It is immutable.
+// LinkReport tells the controller which brokers, and which network links between brokers, have failed. Package failover builds
+// the report from the votes of the brokers. It is immutable.
 type LinkReport struct {
-	// Links holds the links that have been broken for long enough to act on them. It also names the "faulty" brokers, which
-	// have lost so many links that all of them count as broken.
+	// Links holds the links that have been broken for long enough to act on them. It also names the faulty brokers.
 	Links Links
 	// Unreachable holds the faulty brokers that the controller's own requests do not reach.
 	Unreachable map[int32]bool
 	// Down holds the unreachable brokers that show no sign of life in ZooKeeper either.
 	Down map[int32]bool
 	// Evictions lists the brokers whose registrations may be deleted, according to the votes. The controller carries out each
-	// eviction, unless a partition needs the broker. The effect is that of an expired ZooKeeper session.
+	// eviction, unless a partition needs the broker.
 	Evictions []zkmeta.Eviction
 	// Membership is the state of ZooKeeper on which the evictions are based. It is nil if there is no eviction.
 	Membership *zkmeta.Membership

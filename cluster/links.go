@@ -8,8 +8,7 @@ type Link struct{ Low, High int32 }
 // LinkBetween returns the link between two brokers.
 func LinkBetween(a, b int32) Link { return Link{min(a, b), max(a, b)} }
 
-// Links says which links between registered brokers do not work. It is derived from the votes that brokers store in
-// ZooKeeper when their probes fail (see package failover). It is immutable. In the zero value all links work.
+// Links says which links between registered brokers do not work. It is immutable. In the zero value all links work.
 type Links struct {
 	// Broken has the single links that do not work. None of them ends at a faulty broker.
 	Broken map[Link]bool

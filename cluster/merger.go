@@ -7,8 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// merger builds the next snapshot of the cluster's metadata from the previous one and from the controller's updates. An update deletes
-// a partition by giving it the special leader LeaderDuringDelete.
+// merger builds the next snapshot of the cluster's metadata from the previous one and from the controller's updates.
 //
 // A snapshot has statistics about its partitions, such as the number of replicas on each broker. The merger subtracts each old state
 // from them, and adds each new one.
@@ -18,16 +17,15 @@ type merger struct {
 	ownedTopics [Shards]bool
 	ownedIDs    [Shards]bool
 	ownedCounts bool
-	removed     []protocol.TopicPartition // the partitions that the merge has removed
+	removed     []protocol.TopicPartition
 }
 
-// merge applies the update of one topic.
 func (m *merger) merge(u TopicUpdate) {
 	old, existed := m.next.Topic(u.Name)
-	newID := u.ID        // the id that the topic has after the merge
-	var kept []Partition // the old partitions into which the update is merged
+	newID := u.ID
+	var kept []Partition
 	switch {
-	case !existed: // a new topic has no old partitions
+	case !existed:
 	case newID.IsZero() || newID == old.ID: // the same topic; an update without an id is matched by its name, and keeps the old id
 		newID = old.ID
 		kept = old.Partitions

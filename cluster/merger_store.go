@@ -6,11 +6,10 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file changes the maps and counters of m.next, the snapshot of the cluster's metadata that a merger is building. At first m.next
-// shares its maps with the previous snapshot, so each map is copied before its first change. The merger then "owns" it. To keep these
-// copies small, the maps of topics are split into shards.
+// This file changes the maps and counters of m.next, the snapshot that a merger is building. At first m.next shares its maps with the
+// previous snapshot, so each map is copied before its first change. The merger then "owns" it. To keep these copies small, the maps of
+// topics are split into shards.
 
-// put stores a topic, in place of any with the same name.
 func (m *merger) put(t *Topic) {
 	shard := m.topicShard(t.Name)
 	if old, existed := shard[t.Name]; existed {
@@ -25,7 +24,6 @@ func (m *merger) put(t *Topic) {
 	}
 }
 
-// drop is the opposite of put.
 func (m *merger) drop(t *Topic) {
 	delete(m.topicShard(t.Name), t.Name)
 	m.next.topicCount--
@@ -88,7 +86,6 @@ func (m *merger) addCounts(id int32, change brokerCounts) {
 	m.next.counts[id] = c
 }
 
-// subtractFromStatistics subtracts the states of all partitions of a topic.
 func (m *merger) subtractFromStatistics(t *Topic) {
 	for i := range t.Partitions {
 		m.addToStatistics(&t.Partitions[i], -1)

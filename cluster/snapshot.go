@@ -48,7 +48,7 @@ func (s *Snapshot) ControllerEpoch() int32 { return s.controllerEpoch }
 // Brokers returns the live brokers, sorted by id. The slice is shared; do not modify it.
 func (s *Snapshot) Brokers() []Broker { return s.brokers }
 
-// Links returns the network links between brokers that are broken. The brokers find them by probing each other (package failover).
+// Links returns the network links between brokers that are broken.
 func (s *Snapshot) Links() Links { return s.links }
 
 // SilentBrokers returns the brokers that do not respond to this broker's own probes. The slice is shared; do not modify it.

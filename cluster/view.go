@@ -12,7 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// View is a broker's metadata cache. It holds the current Snapshot of the cluster, which is immutable.
+// View is a broker's metadata cache. It holds the current Snapshot.
 //
 // Readers never wait: they load a pointer. Each change creates a new snapshot, which shares most of its memory with the old one.
 type View struct {
@@ -94,8 +94,8 @@ func (v *View) Refresh(topics []TopicUpdate) {
 	})
 }
 
-// SetLinks stores what package failover has found: the broken network links between brokers, and the brokers that do not respond
-// to this broker's probes.
+// SetLinks stores what package failover has found: the broken links, and the brokers that do not respond to this broker's
+// probes.
 func (v *View) SetLinks(links Links, silent []int32) {
 	s := v.Snapshot()
 	if s.links.Equal(links) && slices.Equal(s.silent, silent) {

@@ -10,12 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file encodes and decodes the znodes ("nodes") of Kafka's ACLs. A "pattern" says which resources an ACL is about: a type, a
-// name, and whether that name is literal or a prefix. After a change, the writer creates a notification node that names the pattern,
+// This file encodes and decodes the nodes of Kafka's ACLs. After a change, the writer creates a notification that names the pattern,
 // so that all brokers read its ACLs again.
-//
-// The decoders use a reader, which holds a JSON object and remembers the first error. A call of field[T] reads a required key from
-// that object.
 
 // The ACLs of a pattern are in one node below one of these paths, such as /kafka-acl/Topic/orders.
 const (
@@ -59,7 +55,6 @@ func ACLPatternOfPath(path string) (p acl.Pattern, ok bool) {
 	return acl.Pattern{}, false
 }
 
-// storedACL is an ACL as its node has it.
 type storedACL struct {
 	Principal  string `json:"principal"`
 	Permission string `json:"permissionType"`
@@ -89,7 +84,7 @@ func DecodeACLs(p acl.Pattern, data []byte) ([]acl.Entry, error) {
 }
 
 func readACLs(r reader) []acl.Entry {
-	r.version(1, 1) // the lowest and the highest version that is accepted
+	r.version(1, 1)
 	stored := field[[]object](r, "acls")
 	entries := make([]acl.Entry, 0, len(stored))
 	seen := make(map[acl.Entry]bool, len(stored))
@@ -108,7 +103,7 @@ func readACL(r reader) (e acl.Entry) {
 	e.Operation = acl.ParseOperation(field[string](r, "operation"))
 	e.Host = field[string](r, "host")
 	principal, err := ParseACLPrincipal(name)
-	r.fail(err) // does nothing for nil
+	r.fail(err)
 	e.Principal = principal
 	return e
 }
@@ -177,7 +172,7 @@ func decodeLiteralChange(text string) (acl.Pattern, error) {
 }
 
 func readExtendedChange(r reader) acl.Pattern {
-	r.version(math.MinInt32, 1) // any version up to 1
+	r.version(math.MinInt32, 1)
 	return acl.Pattern{
 		Type: acl.ParseResourceType(field[string](r, "resourceType")),
 		Name: field[string](r, "name"),

@@ -13,7 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// ACLEdit is a change of the ACLs of one pattern, which is a resource type with a literal name or a prefix. They share one znode.
+// ACLEdit is a change of the ACLs of one pattern. They share one znode.
 type ACLEdit struct {
 	acl.Pattern
 	// Edit returns the new ACLs, and must not change the slice old. It is called again if another broker writes at the same time.
@@ -49,7 +49,6 @@ func (s *ACLs) Edit(ctx context.Context, edits []ACLEdit) []PatternACLs {
 	return results
 }
 
-// pendingACLEdit is an edit that is not done yet, with the place for its result.
 type pendingACLEdit struct {
 	ACLEdit
 	result *PatternACLs
@@ -95,7 +94,7 @@ func (s *ACLs) prepareWrites(ctx context.Context, pending []pendingACLEdit) (cha
 	for i, e := range pending {
 		paths[i] = aclPath(e.Pattern)
 	}
-	for i, r := range s.getAll(ctx, paths, nil) { // nil sets no watch
+	for i, r := range s.getAll(ctx, paths, nil) {
 		e := pending[i]
 		missing := errors.Is(r.Err, session.ErrNoNode)
 		if r.Err != nil && !missing {
@@ -122,8 +121,8 @@ func (s *ACLs) prepareWrites(ctx context.Context, pending []pendingACLEdit) (cha
 	return changing, writes
 }
 
-// aclWrite returns a multi, a ZooKeeper transaction, that writes the ACLs of a pattern and creates the notification. missing means
-// that the node does not exist yet. Otherwise version is its version.
+// aclWrite returns a multi that writes the ACLs of a pattern and creates the notification. missing means that the node does not
+// exist yet. Otherwise version is its version.
 func aclWrite(p acl.Pattern, entries []acl.Entry, missing bool, version int32) (op session.Op, err error) {
 	data, err := EncodeACLs(entries)
 	if err != nil {

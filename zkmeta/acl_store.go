@@ -11,8 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// ACLs reads and writes the ACLs of Kafka's authorizer. One znode ("node") has all ACLs of a pattern, which is a resource type with
-// a literal name or a prefix. The embedded tree has the ZooKeeper client and its basic operations.
+// ACLs reads and writes the ACLs of Kafka's authorizer. One node has all ACLs of a pattern.
 type ACLs struct{ tree }
 
 // Changes returns a reader of the notifications of changed literal or prefixed ACLs.
@@ -41,7 +40,7 @@ type PatternACLs struct {
 func (s *ACLs) All(ctx context.Context, kind acl.PatternKind) ([]PatternACLs, error) {
 	ops := make([]session.Op, len(acl.ResourceTypes))
 	for i, t := range acl.ResourceTypes {
-		ops[i] = session.Children(aclTypePath(kind, t), nil) // nil sets no watch, here and in the call of getAll below
+		ops[i] = session.Children(aclTypePath(kind, t), nil)
 	}
 	var patterns []acl.Pattern
 	for i, r := range s.zk.Do(ctx, s.session, ops...) {
@@ -65,7 +64,7 @@ func (s *ACLs) Get(ctx context.Context, patterns []acl.Pattern) ([]PatternACLs, 
 	for i, r := range s.getAll(ctx, paths, nil) {
 		read[i].Pattern = patterns[i]
 		switch {
-		case errors.Is(r.Err, session.ErrNoNode): // the pattern has no ACLs
+		case errors.Is(r.Err, session.ErrNoNode):
 		case r.Err != nil:
 			return nil, fmt.Errorf("read the ACLs: %w", r.Err)
 		default:

@@ -10,21 +10,20 @@ import (
 )
 
 // Requests reads what tools and brokers ask of the controller through ZooKeeper. The controller changes or deletes a request with
-// [Fenced], whose writes fail once another controller has been elected.
+// [Fenced].
 type Requests struct{ tree }
 
 // Reassignment reads the partition reassignment that a tool before Kafka 2.4 has requested.
 // ok is false if there is none, and after an error. w fires when the request is created, changed or deleted. If
 // the request cannot be parsed, the error is a *MalformedError. The controller then deletes the request, as Kafka's does.
 func (s *Requests) Reassignment(ctx context.Context, w *session.Watch) (targets map[protocol.TopicPartition][]int32, ok bool, err error) {
-	const noneKnown = 0 // no write has this zxid
+	const noneKnown = 0
 	targets, _, ok, err = s.ChangedReassignment(ctx, noneKnown, w)
 	return targets, ok, err
 }
 
 // ChangedReassignment is like Reassignment, but does not decode a request that the caller knows already. knownZxid is the zxid of
-// that request: the number of the ZooKeeper transaction that wrote it. If the node has not been written since, unchanged is set,
-// and targets is nil.
+// that request. If the node has not been written since, unchanged is set, and targets is nil.
 func (s *Requests) ChangedReassignment(ctx context.Context, knownZxid int64,
 	w *session.Watch,
 ) (targets map[protocol.TopicPartition][]int32, unchanged, ok bool, err error) {
@@ -32,10 +31,10 @@ func (s *Requests) ChangedReassignment(ctx context.Context, knownZxid int64,
 	if err != nil {
 		return nil, false, false, err
 	}
-	if !ok { // there is no request
+	if !ok {
 		return nil, false, false, nil
 	}
-	unchanged = r.Stat.Mzxid == knownZxid // Mzxid is the zxid of the node's last write
+	unchanged = r.Stat.Mzxid == knownZxid
 	if !unchanged {
 		targets, err = DecodeReassignment(r.Data)
 	}
@@ -74,7 +73,7 @@ func (s *Requests) PreferredElection(ctx context.Context, w *session.Watch) (par
 	if err != nil {
 		return nil, false, err
 	}
-	if !ok { // there is no request
+	if !ok {
 		return nil, false, nil
 	}
 	partitions, err = DecodePreferredElection(r.Data)

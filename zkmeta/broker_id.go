@@ -153,10 +153,8 @@ func (r BrokerRegistration) Encode() ([]byte, error) {
 // requires what Kafka's reader requires: version, jmx_port, and a security protocol for
 // each endpoint. The error is a *MalformedError.
 func DecodeBrokerRegistration(id int32, data []byte) (BrokerRegistration, error) {
-	// The function field reads a required field of the JSON object, and fieldOr reads an optional one. The code goes on after an
-	// error: r keeps the first one, and decode returns it at the end.
 	return decode(BrokerIDPath(id), data, func(r reader) BrokerRegistration {
-		version := r.version(1, math.MaxInt32) // the range of accepted versions
+		version := r.version(1, math.MaxInt32)
 		b := BrokerRegistration{ID: id, TimestampMS: r.timestamp()}
 		b.JMXPort = field[int32](r, "jmx_port")
 		b.Rack = fieldOr(r, "rack", "")
@@ -183,7 +181,7 @@ func readEndpoints(r reader) (endpoints []Endpoint) {
 	protocols := fieldOr[map[string]string](r, "listener_security_protocol_map", nil)
 	for _, text := range texts {
 		e, err := parseEndpoint(text)
-		r.fail(err) // does nothing if err is nil
+		r.fail(err)
 		if protocols == nil {
 			// Before version 4 the listener name was the security protocol.
 			e.SecurityProtocol = e.Listener

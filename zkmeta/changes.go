@@ -120,7 +120,7 @@ func (n *Changes) readByList(ctx context.Context, w *session.Watch) (NewChanges,
 	}
 	nextSeen := make(map[string]bool, len(r.Children)) // replaces n.seen, without the deleted children
 	var unseen []string
-	malformed := 0 // new children that are no notifications
+	malformed := 0
 	for _, name := range r.Children {
 		_, err := sequenceNumber(name, n.node.Prefix)
 		if err != nil {

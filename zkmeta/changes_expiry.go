@@ -19,7 +19,6 @@ type expiring struct {
 	createdMS int64
 }
 
-// scheduleExpiry inserts a notification into n.expiry.
 func (n *Changes) scheduleExpiry(f Notification) {
 	at := sort.Search(len(n.expiry), func(i int) bool { return n.expiry[i].createdMS > f.stat.Ctime })
 	n.expiry = slices.Insert(n.expiry, at, expiring{name: f.Name, createdMS: f.stat.Ctime})

@@ -3,7 +3,7 @@ package zkmeta
 import "github.com/gracchus-mq/gracchus/zkmeta/session"
 
 // Listing a node with very many children is costly. This file lets a reader tell from the node's Stat how many children were
-// created and deleted since its last read. A zxid is the number of a ZooKeeper transaction.
+// created and deleted since its last read.
 
 // shortList is the number of children up to which a reader simply lists them. For so few, working with counts saves nothing.
 const shortList = 64

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrNotController is returned by a fenced write after another broker has been elected controller. The caller must resign at
-// once. A "fenced" write is a write of the controller that ZooKeeper makes only if the controller epoch is unchanged.
+// once.
 var ErrNotController = errors.New("zkmeta: no longer the controller")
 
 // ErrNoController is returned by writes that need an elected controller in the cluster,
@@ -41,8 +41,8 @@ type Client struct {
 	Losses          *Losses
 	Faults          *Faults
 
-	tree         tree // access to the znodes, in any session or in a fixed one
-	maxFencedOps int  // the most fenced writes in one ZooKeeper transaction
+	tree         tree
+	maxFencedOps int
 }
 
 // New returns a Client that uses zk, which need not be started yet.
@@ -90,5 +90,4 @@ func (c *Client) WriteSeparately() { c.maxFencedOps = 1 }
 // Session returns the underlying ZooKeeper client.
 func (c *Client) Session() *session.Client { return c.tree.zk }
 
-// nowMS returns the current time for the timestamps of nodes.
 func nowMS() int64 { return time.Now().UnixMilli() }

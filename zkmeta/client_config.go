@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// EntityPart is one name in an entity. An entity is something that has a configuration node under /config. For example,
-// the entity users/alice/clients/app has two parts: the user alice, and the client id app.
+// EntityPart is one name in an entity. For example, the entity users/alice/clients/app has two parts: the user alice, and the
+// client id app.
 type EntityPart struct {
 	Type    EntityType
 	Name    string // decoded; "" if Default
@@ -69,7 +69,7 @@ func (s *Configs) userClients(ctx context.Context, users []ConfigEntity) ([]Conf
 	}
 	ops := make([]session.Op, len(users))
 	for i, user := range users {
-		ops[i] = session.Children(user.clientsPath(), nil) // nil: sets no watch
+		ops[i] = session.Children(user.clientsPath(), nil)
 	}
 	var pairs []ConfigEntity
 	for i, r := range s.zk.Do(ctx, s.session, ops...) {
@@ -86,7 +86,6 @@ func (s *Configs) userClients(ctx context.Context, users []ConfigEntity) ([]Conf
 	return pairs, nil
 }
 
-// clientsPath returns the parent of the client ids of a user.
 func (e ConfigEntity) clientsPath() string { return e.Path() + "/" + string(ClientEntities) }
 
 // Prune deletes the node of a user, client id or address if it has neither a configuration nor
@@ -95,7 +94,7 @@ func (e ConfigEntity) clientsPath() string { return e.Path() + "/" + string(Clie
 func (s *Configs) Prune(ctx context.Context, entity ConfigEntity) error {
 	// For example, this visits users/alice/clients/app, users/alice/clients and users/alice, until a node has to stay.
 	for path := entity.Path(); path != EntityTypePath(entity.kind); path = parent(path) {
-		r, exists, err := s.getOrWatch(ctx, path, nil) // nil: sets no watch
+		r, exists, err := s.getOrWatch(ctx, path, nil)
 		if err != nil {
 			return fmt.Errorf("prune the configuration of %v: %w", entity, err)
 		}
@@ -103,13 +102,13 @@ func (s *Configs) Prune(ctx context.Context, entity ConfigEntity) error {
 			continue
 		}
 		if values, err := decodeConfig(r.Data); err != nil || len(values) > 0 {
-			return nil // the node has a configuration, or data that may be one
+			return nil
 		}
 		_, err = s.doOne(ctx, session.Delete(path, r.Stat.Version))
 		switch {
 		case err == nil, errors.Is(err, session.ErrNoNode):
 		case errors.Is(err, session.ErrNotEmpty), errors.Is(err, session.ErrBadVersion):
-			return nil // the node has children, or was written meanwhile
+			return nil
 		default:
 			return fmt.Errorf("prune the configuration of %v: %w", entity, err)
 		}

@@ -9,7 +9,6 @@ import (
 )
 
 // Cluster reads and writes the znodes of the cluster as a whole: its id, its features and its producer ids.
-// Its helper methods come from the embedded type tree, such as doOne, which sends one operation to ZooKeeper.
 type Cluster struct{ tree }
 
 // EnsurePaths creates the persistent paths that every broker creates at start-up. It sends
@@ -58,7 +57,7 @@ func (c *Cluster) Feature(ctx context.Context, w *session.Watch) (f Feature, zkV
 	if err != nil {
 		return Feature{}, 0, false, err
 	}
-	if !ok { // the node is missing
+	if !ok {
 		return Feature{}, 0, false, nil
 	}
 	f, err = DecodeFeature(r.Data)
@@ -87,7 +86,6 @@ func (c *Cluster) SetFeature(ctx context.Context, f Feature) (zkVersion int32, e
 		if !errors.Is(err, session.ErrNodeExists) {
 			return 0, fmt.Errorf("write the features: %w", err)
 		}
-		// The node was created meanwhile, so try Set again.
 	}
 }
 

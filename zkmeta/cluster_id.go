@@ -33,7 +33,7 @@ func DecodeClusterID(data []byte) (string, error) {
 	return decode(ClusterIDPath, data, func(r reader) string {
 		id := field[string](r, "id")
 		if id == "" {
-			r.failf("the id is empty") // decode returns this as its error
+			r.failf("the id is empty")
 		}
 		return id
 	})

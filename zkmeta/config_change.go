@@ -69,7 +69,7 @@ func DecodeConfigChange(data []byte) (ConfigEntity, error) {
 			path = field[string](r, "entity_path")
 		}
 		entity, err := ParseConfigEntity(path)
-		r.fail(err) // r keeps its first error, which decode returns; nil is ignored
+		r.fail(err)
 		return entity
 	})
 }

@@ -13,8 +13,8 @@ import (
 // Configs reads and writes the dynamic configurations of topics, brokers, users, clients, addresses and groups.
 // Each such entity has its configuration in one node of ZooKeeper.
 type Configs struct {
-	tree         // the access to ZooKeeper; its method doOne runs one operation
-	offline bool // see Offline
+	tree
+	offline bool
 }
 
 // Offline returns Configs that also write while the cluster has no controller. Commands use them
@@ -117,7 +117,7 @@ func (s *Configs) Set(ctx context.Context, entity ConfigEntity, values map[strin
 		if errors.Is(err, session.ErrNoNode) {
 			err = s.createRecursive(ctx, entity.Path(), data)
 			if errors.Is(err, session.ErrNodeExists) {
-				continue // another client has just created the node, so overwrite it
+				continue
 			}
 		}
 		if err != nil {
@@ -157,7 +157,6 @@ func ObserveConfigUpdates(ctx context.Context, observe func(ConfigUpdate)) conte
 	return context.WithValue(ctx, configObserverKey{}, observe)
 }
 
-// update does the work of Update, and fills in u.Before and u.After.
 func (s *Configs) update(ctx context.Context, u *ConfigUpdate, edit func(map[string]string) error) error {
 	entity := u.Entity
 	for isRetry := false; ; isRetry = true {
@@ -219,7 +218,7 @@ func (s *Configs) write(ctx context.Context, entity ConfigEntity, data []byte, v
 		if err != nil {
 			return err
 		}
-		if controllerVersion == noController { // only possible offline
+		if controllerVersion == noController {
 			_, err = s.doOne(ctx, session.Set(entity.Path(), data, version))
 			return err
 		}
@@ -234,7 +233,7 @@ func (s *Configs) write(ctx context.Context, entity ConfigEntity, data []byte, v
 			return err
 		}
 		if check := r.Multi[0].Err; errors.Is(check, session.ErrNoNode) || errors.Is(check, session.ErrBadVersion) {
-			continue // the controller has changed in the meantime
+			continue
 		}
 		return r.Multi[1].Err
 	}

@@ -35,7 +35,6 @@ type ConsumerOffset struct {
 const maxPipelinedOffsets = 1000
 
 // Offsets reads and writes the offsets that groups keep in ZooKeeper.
-// The embedded tree has the ZooKeeper client and its basic operations.
 type Offsets struct{ tree }
 
 // ConsumerOffsets reads a group's committed offsets, pipelined. It sets Offset, Exists and
@@ -51,14 +50,14 @@ func (s *Offsets) consumerOffsets(ctx context.Context, group string, list []Cons
 	for i := range list {
 		paths[i] = ConsumerOffsetPath(group, list[i].TopicPartition)
 	}
-	results := s.getAll(ctx, paths, nil) // nil: without a watch
+	results := s.getAll(ctx, paths, nil)
 	for i, r := range results {
 		o := &list[i]
 		o.Offset = 0
 		o.Exists = false
 		o.Err = nil
 		switch {
-		case errors.Is(r.Err, session.ErrNoNode): // no offset is committed
+		case errors.Is(r.Err, session.ErrNoNode):
 		case r.Err != nil:
 			o.Err = fmt.Errorf("read an offset of group %s: %w", group, r.Err)
 		case r.Data == nil: // a node without data has no offset either
@@ -93,7 +92,7 @@ func (s *Offsets) setConsumerOffsets(ctx context.Context, group string, list []C
 	for i, r := range s.zk.Do(ctx, s.session, ops...) {
 		o := &list[i]
 		o.Err = r.Err
-		if errors.Is(r.Err, session.ErrNoNode) { // the group's first commit for this partition
+		if errors.Is(r.Err, session.ErrNoNode) {
 			o.Err = s.createConsumerOffset(ctx, group, o)
 		}
 		if o.Err != nil {

@@ -67,7 +67,7 @@ func DecodeDelegationToken(id string, data []byte) (DelegationToken, error) {
 	})
 }
 
-// readDelegationToken reads the required keys of the JSON object. r keeps the first error, and decode returns it.
+// readDelegationToken reads the required keys of the JSON object.
 func readDelegationToken(r reader) (t DelegationToken) {
 	version := r.version(1, 3)
 	t.ID = field[string](r, "tokenId")

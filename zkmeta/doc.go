@@ -15,4 +15,7 @@
 //
 // ZooKeeper distinguishes missing data (nil, length -1 on the wire) from empty data
 // ([]byte{}), and so do Kafka's readers. This package keeps them apart, too.
+//
+// A node is a znode. A multi is a transaction of several operations, and a zxid is the number of a transaction. A nil watch sets
+// none. Package failover defines the words of fail-over, and package security/acl those of ACLs.
 package zkmeta

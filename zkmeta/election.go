@@ -53,11 +53,10 @@ func (s *Election) Epoch(ctx context.Context) (epoch, zkVersion int32, ok bool, 
 // A broker that is not registered gets an error. The reason: brokers delete the registration of a controller that they cannot
 // reach, and that controller must not win the next election.
 //
-// One multi (a ZooKeeper transaction) creates /controller and increments the epoch, so each won election has its own
-// epoch. If this session has /controller already, from an earlier call whose result was
-// lost, Claim deletes it first, because the epoch of that election is unknown.
+// One multi creates /controller and increments the epoch, so each won election has its own epoch. If this session has /controller
+// already, from an earlier call whose result was lost, Claim deletes it first, because the epoch of that election is unknown.
 //
-// If the connection is lost, the request is sent again, and the second copy can fail because the first succeeded. Claim then
+// If the connection is lost, the request is sent again, and the second attempt can fail because the first succeeded. Claim then
 // reads both nodes: this broker has won if /controller belongs to this session, and the epoch is the one in the request.
 func (s *Election) Claim(ctx context.Context, id session.ID, brokerID int32) (claim Claim, won bool, err error) {
 	inSession := &Election{s.inSession(id)} // its operations fail if that session has ended
@@ -78,7 +77,7 @@ func (s *Election) Claim(ctx context.Context, id session.ID, brokerID int32) (cl
 		case errors.Is(err, session.ErrNodeExists) && !r.Resent: // another broker was faster
 			return Claim{}, false, nil
 		case errors.Is(err, session.ErrNodeExists), errors.Is(err, session.ErrBadVersion):
-			// The outcome is unclear, because an earlier copy of the request may have won.
+			// The outcome is unclear, because an earlier attempt may have won.
 		default:
 			return Claim{}, false, fmt.Errorf("become the controller: %w", err)
 		}
@@ -94,11 +93,10 @@ func (s *Election) Claim(ctx context.Context, id session.ID, brokerID int32) (cl
 	}
 }
 
-// electionState is what a candidate finds before an election.
 type electionState struct {
 	isTaken        bool // another session has /controller; the other fields are then zero
 	epoch          int32
-	epochZkVersion int32 // the version of /controller_epoch
+	epochZkVersion int32
 }
 
 // prepareClaim reads the state. If this session has /controller, it deletes the node. If /controller_epoch is missing, it creates it.
@@ -106,14 +104,14 @@ type electionState struct {
 func (s *Election) prepareClaim(ctx context.Context, id session.ID) (state electionState, err error) {
 	results := s.getAll(ctx, []string{ControllerPath, ControllerEpochPath}, nil)
 	controller := results[0]
-	stored := results[1] // the epoch
+	stored := results[1]
 	switch {
-	case errors.Is(controller.Err, session.ErrNoNode): // there is no controller
+	case errors.Is(controller.Err, session.ErrNoNode):
 	case controller.Err != nil:
 		return electionState{}, controller.Err
 	case session.ID(controller.Stat.EphemeralOwner) != id:
 		return electionState{isTaken: true}, nil
-	default: // this session has the node from an earlier call
+	default:
 		_, err = s.doOne(ctx, session.Delete(ControllerPath, session.AnyVersion))
 		if err != nil && !errors.Is(err, session.ErrNoNode) {
 			return electionState{}, err
@@ -152,7 +150,7 @@ func (s *Election) tryClaim(ctx context.Context, claim Claim, zkVersion int32) (
 // verifyClaim reads both nodes after an election whose result is unclear. won means that claim has won.
 // zkVersion is the version of the epoch's node.
 func (s *Election) verifyClaim(ctx context.Context, claim Claim) (zkVersion int32, won, hasController bool, err error) {
-	controller, hasController, err := s.getOrWatch(ctx, ControllerPath, nil) // nil: only get
+	controller, hasController, err := s.getOrWatch(ctx, ControllerPath, nil)
 	if err != nil || !hasController {
 		return 0, false, false, err
 	}

@@ -74,8 +74,7 @@ func (f Feature) Encode() ([]byte, error) {
 func DecodeFeature(data []byte) (Feature, error) { return decode(FeaturePath, data, readFeature) }
 
 func readFeature(r reader) (f Feature) {
-	// r reads the fields of the JSON object. It keeps the first error, which decode returns at the end.
-	f.Version = r.version(1, 2) // the range of accepted versions
+	f.Version = r.version(1, 2)
 	status := field[int32](r, "status")
 	if status != 0 && status != 1 {
 		r.failf("unknown status %d", status)
@@ -90,7 +89,7 @@ func readFeature(r reader) (f Feature) {
 		}
 		lowest, ok := level["min_version_level"]
 		validLowest := ok && lowest >= 1 && lowest <= highest
-		if f.Version == 1 && !validLowest { // only version 1 requires this field
+		if f.Version == 1 && !validLowest {
 			r.failf("feature %q needs a min_version_level between 1 and %d", name, highest)
 		}
 		f.Features[name] = highest

@@ -22,13 +22,13 @@ type Claim struct {
 // Fenced does the writes of one controller term. Each write fails with ErrNotController after another
 // broker has been elected, and with session.ErrExpired after the claim's session has ended.
 type Fenced struct {
-	tree   // the ZooKeeper client, bound to the claim's session
+	tree
 	claim  Claim
-	maxOps int    // the most operations in one multi; maxFencedOps, except in tests
+	maxOps int
 	topics Topics // reads the current state after a write has met a conflict
 }
 
-// Limits of the writes that share one multi, which is a ZooKeeper transaction.
+// Limits of the writes that share one multi.
 const (
 	maxFencedOps   = 64
 	maxFencedBytes = 64 << 10
@@ -44,7 +44,6 @@ func (f *Fenced) write(ctx context.Context, ops []session.Op) ([]session.Result,
 	return f.writeGroups(ctx, f.groups(ops))
 }
 
-// groups splits ops into groups, one for each multi.
 func (f *Fenced) groups(ops []session.Op) (groups [][]session.Op) {
 	for len(ops) > 0 {
 		n := fencedGroup(ops, f.maxOps)
@@ -66,7 +65,7 @@ func (f *Fenced) writeGroups(ctx context.Context, groups [][]session.Op) ([]sess
 	for i, r := range f.zk.Do(ctx, f.session, multis...) {
 		group := groups[i]
 		if errors.Is(r.Err, session.ErrTooLarge) && len(group) == 1 {
-			results = append(results, r) // only this write has failed
+			results = append(results, r)
 			continue
 		}
 		// r.Multi has the result of the check, and then those of the group. It lacks them if the request has failed as a whole.
@@ -90,7 +89,8 @@ func (f *Fenced) writeGroups(ctx context.Context, groups [][]session.Op) ([]sess
 			}
 		}
 		for _, o := range opResults {
-			// If the multi was sent again after a lost connection, its first copy may have done this op. The caller must know that.
+			// If the multi was sent again after a lost connection, its first attempt may have done this op. The caller must know
+			// that.
 			o.Resent = o.Resent || r.Resent
 			results = append(results, o)
 		}
@@ -110,7 +110,6 @@ func fencedGroup(ops []session.Op, most int) int {
 	return min(len(ops), most)
 }
 
-// writeOne does one fenced operation.
 func (f *Fenced) writeOne(ctx context.Context, op session.Op) (session.Result, error) {
 	results, err := f.write(ctx, []session.Op{op})
 	if err != nil {

@@ -42,7 +42,7 @@ func (s *Configs) Groups(ctx context.Context, w *session.Watch) ([]string, error
 			r, err = s.doOne(ctx, session.Children(path, w))
 		}
 		if errors.Is(err, session.ErrNoNode) {
-			continue // the parent was deleted between the two requests
+			continue
 		}
 		if err != nil {
 			return nil, fmt.Errorf("list the groups with settings: %w", err)

@@ -67,14 +67,13 @@ func readObject[T any](data []byte, read func(reader) T) (zero T, err error) {
 	if err != nil {
 		return zero, err
 	}
-	v := read(reader{object: o, err: &err}) // read may set err
+	v := read(reader{object: o, err: &err})
 	if err != nil {
 		return zero, err
 	}
 	return v, nil
 }
 
-// nested returns a reader for an object inside this one.
 func (r reader) nested(o object) reader { return reader{o, r.err} }
 
 // fail keeps err if it is the first error. err may be nil.
@@ -86,7 +85,6 @@ func (r reader) fail(err error) {
 
 func (r reader) failf(format string, args ...any) { r.fail(fmt.Errorf(format, args...)) }
 
-// field decodes the required key into T.
 func field[T any](r reader, key string) (v T) {
 	if *r.err != nil {
 		return v
@@ -107,7 +105,6 @@ func fieldOr[T any](r reader, key string, fallback T) T {
 	return field[T](r, key)
 }
 
-// version decodes the key "version", which must be in a range.
 func (r reader) version(lowest, highest int32) int32 {
 	version := field[int32](r, "version")
 	if version < lowest || version > highest {
@@ -128,10 +125,10 @@ func (r reader) timestamp() int64 {
 func (r reader) scalar(key string) string {
 	raw := r.object[key]
 	if !r.has(key) {
-		return field[string](r, key) // records the error for a missing key
+		return field[string](r, key)
 	}
 	if raw[0] == '"' {
-		return field[string](r, key) // removes the quotes
+		return field[string](r, key)
 	}
 	if raw[0] == '{' || raw[0] == '[' {
 		r.failf("%q is not a single value", key)
@@ -170,7 +167,6 @@ func orEmpty[T any](list []T) []T {
 	return list
 }
 
-// malformed returns a *MalformedError with the node's path and the beginning of its data.
 func malformed(path string, data []byte, err error) error {
 	const shown = 256
 	return &MalformedError{Path: path, Data: text.Truncate(string(data), shown), Err: err}

@@ -7,9 +7,8 @@ import (
 	"strconv"
 )
 
-// This file decodes lists of broker ids in the JSON of znodes. A reader has one JSON object, and keeps the first error for its caller.
+// This file decodes lists of broker ids in the JSON of znodes.
 
-// ids decodes the required key into a list of ids.
 func (r reader) ids(key string) []int32 {
 	if r.object[key] == nil {
 		r.failf("%q is missing", key)
@@ -32,7 +31,7 @@ func (r reader) optionalIDs(key string) []int32 {
 // int32s decodes a list of ids. A null in the list is an error: encoding/json would read it
 // as 0, which is a valid id.
 func int32s(raw json.RawMessage) ([]int32, error) {
-	if ids, ok := plainInt32s(raw); ok { // the fast path
+	if ids, ok := plainInt32s(raw); ok {
 		return ids, nil
 	}
 	var boxed []*int32

@@ -25,19 +25,19 @@ type ListenerConfig struct {
 	Log   *slog.Logger
 }
 
-// Listener keeps a copy of something in ZooKeeper up to date, such as ACLs or delegation tokens. It relies on every writer
+// Listener keeps a cache of something in ZooKeeper up to date, such as ACLs or delegation tokens. It relies on every writer
 // creating a notification for its change.
 //
 // One goroutine does the work. It is woken by the ZooKeeper watch. It is also woken when a new session begins, because the
 // watch has ended with the old one. It always reads everything that is new, so it does not matter how often it is woken.
 type Listener struct {
 	cfg     ListenerConfig
-	changes *Changes       // reads the new notifications below one znode
-	pending []Notification // not applied yet
-	reload  bool           // Load must be called instead of Apply
-	again   atomic.Bool    // Apply must be called even if nothing is pending
+	changes *Changes
+	pending []Notification
+	reload  bool        // Load must be called instead of Apply
+	again   atomic.Bool // Apply must be called even if nothing is pending
 	watch   *session.Watch
-	wake    chan struct{} // capacity 1
+	wake    chan struct{}
 	running async.Group
 
 	// The calls of the method read are numbered, so that CatchUp can wait for the next one to begin and succeed.
@@ -47,7 +47,6 @@ type Listener struct {
 	progress chan struct{} // closed and replaced after each successful read
 }
 
-// retryAfter is the pause after an error that is not an expired session.
 const retryAfter = time.Second
 
 // NewListener returns a listener that becomes the only user of the given Changes. The caller must pass the events of its
@@ -120,7 +119,7 @@ func (l *Listener) run(ctx context.Context) {
 		switch {
 		case err == nil:
 			continue
-		case ctx.Err() != nil: // the listener is being stopped
+		case ctx.Err() != nil:
 			continue
 		case errors.Is(err, session.ErrExpired): // the next session wakes the listener
 			continue
@@ -132,7 +131,6 @@ func (l *Listener) run(ctx context.Context) {
 	}
 }
 
-// read applies the changes, and records its start and its success for CatchUp.
 func (l *Listener) read(ctx context.Context) error {
 	l.mu.Lock()
 	l.begun++
@@ -172,7 +170,7 @@ func (l *Listener) applyChanges(ctx context.Context) error {
 	}
 	if err != nil {
 		if again {
-			l.again.Store(true) // keep the request for the retry
+			l.again.Store(true)
 		}
 		return err
 	}

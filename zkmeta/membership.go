@@ -8,10 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// This file has the data of fail-over (see package failover), by which brokers remove an unreachable broker without waiting for
-// its ZooKeeper session to expire. A "member" is a broker that takes part in it. A member that cannot reach another one stores a
-// "vote" against it. With enough votes, the suspect is "evicted": its registration in /brokers/ids is deleted.
-
 // FailoverPath has the latest evictions as its data, and members and votes as its ephemeral children. It lies below
 // /brokers, so whatever protects the registrations also protects it.
 const FailoverPath = "/brokers/gracchus_failover"
@@ -99,8 +95,8 @@ type Membership struct {
 	Votes      []Vote
 	Evictions  []Eviction // the latest ones, oldest first
 
-	version                int32 // the version of the znode FailoverPath
-	controllerEpochVersion int32 // the version of the znode ControllerEpochPath
+	version                int32
+	controllerEpochVersion int32
 }
 
 // Registration returns the registration with this broker id and epoch.

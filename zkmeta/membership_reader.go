@@ -11,10 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// The Membership is what ZooKeeper knows about fail-over. A member is a broker that takes part in fail-over. A member votes
-// against another one that it cannot reach, and enough votes lead to an eviction, which ends that broker's registration.
-// The node FailoverPath has the latest evictions as its data, and the members and the votes as its children.
-
 // MembershipReader keeps reading the Membership as it changes. It reads five parts, each with its own watch: the controller epoch,
 // the controller, the evictions, the children of FailoverPath, and the brokers' registrations. Each read fetches only the parts that
 // have changed, so a vote costs each broker one request. Read must not be called concurrently.
@@ -26,7 +22,6 @@ type MembershipReader struct {
 	epoch, controller, evictions, children, registrations watchedPart
 }
 
-// watchedPart is a part of the membership with its own watch.
 type watchedPart struct {
 	watch   *session.Watch
 	changed atomic.Bool
@@ -51,7 +46,7 @@ func (s *Members) NewReader(notify func()) *MembershipReader {
 // changed, it returns the same pointer as before.
 func (r *MembershipReader) Read(ctx context.Context) (*Membership, error) {
 	z := tree{r.zk, r.zk.SessionID()}
-	if z.session == 0 { // there is no session at the moment
+	if z.session == 0 {
 		return nil, fmt.Errorf("read the members: %w", session.ErrExpired)
 	}
 	readAll := r.last == nil || r.last.Session != z.session // a new session has no watches yet
@@ -118,7 +113,7 @@ func (r *MembershipReader) readController(ctx context.Context, z tree, m *Member
 	if err != nil && !errors.Is(err, session.ErrNoNode) {
 		return err
 	}
-	m.Controller = -1 // no controller, if the node is missing or cannot be decoded
+	m.Controller = -1
 	registration, err := DecodeController(result.Data)
 	if err == nil {
 		m.Controller = registration.BrokerID
@@ -133,7 +128,7 @@ func (r *MembershipReader) readEvictions(ctx context.Context, z tree, m *Members
 	}
 	var node failoverNode
 	if json.Unmarshal(result.Data, &node) != nil {
-		node = failoverNode{} // there was no eviction yet
+		node = failoverNode{}
 	}
 	m.version = result.Stat.Version
 	m.Evictions = node.Evictions
@@ -180,6 +175,6 @@ func (r *MembershipReader) readRegistrations(ctx context.Context, z tree, m *Mem
 	live, unreadable, err := r.brokers.Read(ctx, z.session)
 	m.Brokers = live
 	m.Unreadable = len(unreadable) > 0
-	m.AsOf = r.brokers.asOf // the list reflects all ZooKeeper transactions up to this one
+	m.AsOf = r.brokers.asOf
 	return err
 }

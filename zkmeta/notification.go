@@ -13,7 +13,7 @@ import (
 
 // A broker announces an event by creating a notification below a fixed parent node. This file has the notifications about failed log
 // directories and ISR changes. The controller reads them with the methods of the type Requests. Then it deletes them with the methods
-// of the type Fenced, whose writes fail once another controller has been elected.
+// of the type Fenced.
 
 // Notification is a sequential node with its data.
 type Notification struct {
@@ -27,7 +27,7 @@ type Notification struct {
 func (z tree) readNotifications(ctx context.Context, parent string, names []string) ([]Notification, error) {
 	paths := pathsBelow(parent, names)
 	var read []Notification
-	for i, r := range z.getAll(ctx, paths, nil) { // nil: no watch
+	for i, r := range z.getAll(ctx, paths, nil) {
 		if errors.Is(r.Err, session.ErrNoNode) {
 			continue
 		}
@@ -36,7 +36,6 @@ func (z tree) readNotifications(ctx context.Context, parent string, names []stri
 		}
 		read = append(read, Notification{Name: names[i], Data: r.Data, stat: r.Stat})
 	}
-	// Czxid is the id of the ZooKeeper transaction that has created the node.
 	slices.SortFunc(read, func(a, b Notification) int { return cmp.Compare(a.stat.Czxid, b.stat.Czxid) })
 	return read, nil
 }

@@ -29,8 +29,7 @@ func encodePartitionList(partitions []protocol.TopicPartition) ([]byte, error) {
 	}{Version: 1, Partitions: entries})
 }
 
-// readPartitionList decodes such a list. r holds the JSON object, and remembers the first error for the caller. field reads one of its
-// required keys.
+// readPartitionList decodes such a list.
 func readPartitionList(r reader) []protocol.TopicPartition {
 	entries := field[[]object](r, "partitions")
 	partitions := make([]protocol.TopicPartition, len(entries))

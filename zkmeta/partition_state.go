@@ -117,7 +117,6 @@ func DecodePartitionState(tp protocol.TopicPartition, data []byte) (PartitionSta
 	return decode(PartitionStatePath(tp), data, readPartitionState)
 }
 
-// readPartitionState reads the fields from the node's JSON object. r keeps the first error, and decode returns it.
 func readPartitionState(r reader) (s PartitionState) {
 	s.Leader = field[int32](r, "leader")
 	s.LeaderEpoch = field[int32](r, "leader_epoch")

@@ -40,7 +40,7 @@ func (s *Topics) PartitionStates(ctx context.Context, partitions []protocol.Topi
 		paths[i] = PartitionStatePath(tp)
 	}
 	entries := make([]PartitionEntry, len(partitions))
-	for i, r := range s.getAll(ctx, paths, nil) { // nil: no watch
+	for i, r := range s.getAll(ctx, paths, nil) {
 		e := &entries[i]
 		e.TopicPartition = partitions[i]
 		switch {
@@ -73,7 +73,7 @@ func (f *Fenced) CreatePartitionStates(ctx context.Context, entries []PartitionE
 		}
 		partitions = append(partitions, session.Create(PartitionPath(e.TopicPartition), nil, session.Persistent))
 	}
-	parents = append(parents, f.groups(partitions)...) // groups divides operations into multis of a limited size
+	parents = append(parents, f.groups(partitions)...)
 	// The results of the parents are ignored. An existing parent is fine, and a missing one makes the creation of its state fail.
 	results, err := f.writeStates(ctx, parents, entries, func(e PartitionEntry, data []byte) session.Op {
 		return session.Create(PartitionStatePath(e.TopicPartition), data, session.Persistent)
@@ -129,7 +129,7 @@ func (f *Fenced) writeStates(ctx context.Context, parents [][]session.Op, entrie
 	if err != nil {
 		return nil, err
 	}
-	written = written[len(written)-len(ops):] // keep only the results of the states
+	written = written[len(written)-len(ops):]
 	var rejected []*PartitionEntry
 	for i, r := range written {
 		result := sent[i]

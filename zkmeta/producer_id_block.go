@@ -15,9 +15,9 @@ const ProducerIDBlockPath = "/latest_producer_id_block"
 // ProducerIDBlockSize is the number of ids in a block. It is the same in all brokers.
 const ProducerIDBlockSize = 1000
 
-// MovedProducerIDs is a lower bound of the new producer ids in a cluster with mirrors. A mirror copies batches from another
-// cluster with their producer ids, and new ids must differ from those. So the cluster moves its next id to a random point
-// above this bound, which no cluster reaches by counting from 0.
+// MovedProducerIDs is a lower bound of the new producer ids in a cluster with mirrors. A mirror brings batches with the
+// producer ids of another cluster, and new ids must differ from those. So the cluster moves its next id to a random point above
+// this bound, which no cluster reaches by counting from 0.
 const MovedProducerIDs = 1 << 52
 
 // RandomProducerID returns such a point, between 2⁵² and 2⁵³. It leaves out the lowest and the highest sixteenth of that
@@ -70,7 +70,7 @@ func DecodeProducerIDBlock(data []byte) (ProducerIDBlock, error) {
 	return decode(ProducerIDBlockPath, data, func(r reader) ProducerIDBlock {
 		bound := func(key string) int64 {
 			id, err := strconv.ParseInt(field[string](r, key), 10, 64)
-			r.fail(err) // decode returns the error, unless it is nil
+			r.fail(err)
 			return id
 		}
 		b := ProducerIDBlock{BrokerID: field[int32](r, "broker"), First: bound("block_start"), Last: bound("block_end")}

@@ -25,7 +25,7 @@ func (c *Cluster) MoveProducerIDs(ctx context.Context, brokerID int32) (oldIDsBe
 	_, err = c.allocateProducerIDs(ctx, brokerID, func(last *ProducerIDBlock) (ProducerIDBlock, error) {
 		block, err := last.next(brokerID)
 		oldIDsBelow = min(block.First, threshold)
-		if block.First < threshold { // not moved yet
+		if block.First < threshold {
 			block.First = RandomProducerID()
 			block.Last = block.First + ProducerIDBlockSize - 1
 		}
@@ -47,7 +47,7 @@ func (c *Cluster) allocateProducerIDs(ctx context.Context, brokerID int32,
 			if err := c.ensurePath(ctx, ProducerIDBlockPath); err != nil {
 				return fail(err)
 			}
-			continue // read the new, empty node
+			continue
 		}
 		if err != nil {
 			return fail(err)

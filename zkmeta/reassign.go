@@ -31,7 +31,6 @@ func EncodeReassignment(targets map[protocol.TopicPartition][]int32) ([]byte, er
 // DecodeReassignment reads the node's data. As for Kafka's controller, an unknown key is an
 // error. The error is a *MalformedError.
 func DecodeReassignment(data []byte) (map[protocol.TopicPartition][]int32, error) {
-	// The reader r keeps the first error, which decode returns at the end. r.fail adds an error, and ignores nil.
 	return decode(ReassignPartitionsPath, data, func(r reader) map[protocol.TopicPartition][]int32 {
 		r.fail(r.onlyKeys("version", "partitions"))
 		entries := field[[]object](r, "partitions")

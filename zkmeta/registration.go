@@ -26,7 +26,7 @@ type LiveBroker struct {
 
 // Brokers registers this broker, and reads the registrations of all brokers.
 type Brokers struct {
-	tree // the access to ZooKeeper
+	tree
 	// registered is the last session in which this process registered its broker, or 0. A later session is allowed to replace
 	// that registration. The field is a pointer, because Client.InSession makes copies of Brokers.
 	registered *atomic.Int64
@@ -38,8 +38,7 @@ type Brokers struct {
 // creating transaction (Czxid), which is the broker epoch. The node then has version 1, as in Kafka.
 // If the node exists already, the outcome depends on its owner:
 //
-//   - This session: an earlier copy of the multi succeeded and its response was lost. The
-//     broker is registered.
+//   - This session: an earlier attempt of the multi succeeded and its response was lost. The broker is registered.
 //   - The previous session of this process: ZooKeeper has not expired it yet. The node is
 //     replaced.
 //   - Any other session: another process is using the id. The error wraps ErrBrokerIDInUse.
@@ -67,7 +66,7 @@ func (s *Brokers) Register(ctx context.Context, id session.ID, reg BrokerRegistr
 		}
 		r, err = z.doOne(ctx, session.Exists(path, nil))
 		if errors.Is(err, session.ErrNoNode) {
-			continue // the node has just been deleted, so try again
+			continue
 		}
 		if err != nil {
 			return fail(err)
@@ -77,7 +76,7 @@ func (s *Brokers) Register(ctx context.Context, id session.ID, reg BrokerRegistr
 		case owner == int64(id):
 			s.registered.Store(int64(id))
 			return r.Stat.Czxid, nil
-		case owner != 0 && owner == s.registered.Load(): // delete the node of the previous session, and try again
+		case owner != 0 && owner == s.registered.Load():
 			_, err := z.doOne(ctx, session.Delete(path, r.Stat.Version))
 			if err != nil && !errors.Is(err, session.ErrNoNode) && !errors.Is(err, session.ErrBadVersion) {
 				return fail(err)
@@ -104,7 +103,7 @@ func (s *Brokers) Update(ctx context.Context, id session.ID, reg BrokerRegistrat
 // it did.
 func (s *Brokers) Unregister(ctx context.Context, brokerID int32) (was bool, err error) {
 	id := s.zk.SessionID()
-	if id == 0 { // there is no session
+	if id == 0 {
 		return false, nil
 	}
 	z := s.inSession(id)
@@ -137,7 +136,7 @@ func (s *Brokers) List(ctx context.Context, w *session.Watch) (live []LiveBroker
 		return nil, nil, fmt.Errorf("list the brokers: %w", err)
 	}
 	ids, malformed := parseBrokerIDs(names)
-	nodes, err := s.readRegistrations(ctx, ids, nil) // nil sets no watch
+	nodes, err := s.readRegistrations(ctx, ids, nil)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -145,7 +144,6 @@ func (s *Brokers) List(ctx context.Context, w *session.Watch) (live []LiveBroker
 	return live, append(malformed, unreadable...), nil
 }
 
-// parseBrokerIDs returns the ids among the children of BrokerIDsPath, in order.
 func parseBrokerIDs(names []string) (ids []int32, malformed []error) {
 	for _, name := range names {
 		id, err := strconv.ParseInt(name, 10, 32)
@@ -203,7 +201,7 @@ func (s *Brokers) NextSequenceID(ctx context.Context) (int32, error) {
 		if errors.Is(err, session.ErrNoNode) {
 			err = s.ensurePath(ctx, BrokerSequencePath)
 			if err == nil {
-				continue // the node exists now, so write it again
+				continue
 			}
 		}
 		if err != nil {

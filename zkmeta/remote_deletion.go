@@ -23,7 +23,7 @@ type RemoteDeletion struct {
 	Broker     int32            `json:"broker"` // the broker that deletes the segments, as long as it is alive
 }
 
-// RemoteDeletions reads and writes RemoteDeletion requests. The embedded tree provides the operations on znodes.
+// RemoteDeletions reads and writes RemoteDeletion requests.
 type RemoteDeletions struct{ tree }
 
 // Add stores a request, unless its topic already has one.
@@ -43,14 +43,14 @@ func (z *RemoteDeletions) Add(ctx context.Context, d RemoteDeletion) error {
 
 // List returns the requests. If some cannot be read, it returns the others and an error.
 func (z *RemoteDeletions) List(ctx context.Context) (deletions []RemoteDeletion, err error) {
-	names, err := z.children(ctx, RemoteDeletionsPath, nil) // nil sets no watch
+	names, err := z.children(ctx, RemoteDeletionsPath, nil)
 	if err != nil {
 		return nil, fmt.Errorf("list %s: %w", RemoteDeletionsPath, err)
 	}
 	var errs []error
 	for i, r := range z.getAll(ctx, pathsBelow(RemoteDeletionsPath, names), nil) {
 		if errors.Is(r.Err, session.ErrNoNode) {
-			continue // the request was removed since the listing
+			continue
 		}
 		if r.Err != nil {
 			errs = append(errs, r.Err)
@@ -75,11 +75,10 @@ func (z *RemoteDeletions) Remove(ctx context.Context, id protocol.TopicID) error
 	return nil
 }
 
-// decodeRemoteDeletion parses the JSON of the znode with this name. The name is the topic's id. The reader r remembers the first
-// failure, and decode returns it.
+// decodeRemoteDeletion parses the JSON of the znode with this name. The name is the topic's id.
 func decodeRemoteDeletion(name string, data []byte) (RemoteDeletion, error) {
 	return decode(RemoteDeletionsPath+"/"+name, data, func(r reader) RemoteDeletion {
-		r.version(1, 1) // the lowest and the highest accepted version
+		r.version(1, 1)
 		id, idErr := protocol.ParseTopicID(name)
 		d := RemoteDeletion{
 			ID:         id,

@@ -9,14 +9,14 @@ import (
 )
 
 // Tokens reads and writes delegation tokens, one znode for each. After a change, it creates a notification, so that all brokers read
-// the token again. Where a read has the last argument nil, it sets no watch.
+// the token again.
 type Tokens struct{ tree }
 
 // StoredToken is a delegation token as it was read. After an error it has only its id.
 type StoredToken struct {
 	DelegationToken
 	Changed int64 // the zxid of its last change; a later change has a higher one
-	version int32 // of the znode
+	version int32
 	// Err is session.ErrNoNode if there is no such token, or a *MalformedError.
 	Err error
 }

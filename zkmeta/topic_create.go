@@ -12,11 +12,10 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// Create writes a topic's configuration and its assignment in one multi, a ZooKeeper transaction. The
-// controller and the replicas read the configuration as soon as they see the topic. If two
-// clients create the same topic at the same time, only the winner's configuration is
-// stored. The error wraps kerr.TopicAlreadyExists if the topic exists. It wraps ErrNoController if no
-// broker is the controller, because a KRaft quorum may be taking over and would miss the topic.
+// Create writes a topic's configuration and its assignment in one multi. The controller and the replicas read the configuration
+// as soon as they see the topic. If two clients create the same topic at the same time, only the winner's configuration is
+// stored. The error wraps kerr.TopicAlreadyExists if the topic exists. It wraps ErrNoController if no broker is the controller,
+// because a KRaft quorum may be taking over and would miss the topic.
 func (s *Topics) Create(ctx context.Context, name string, assignment TopicAssignment, config map[string]string) error {
 	if err := protocol.ValidateTopicName(name); err != nil {
 		return err
@@ -44,13 +43,12 @@ func (s *Topics) createIfAbsent(ctx context.Context, name string, id protocol.To
 		return err
 	}
 	if err := s.create(ctx, name, data, config); !errors.Is(err, session.ErrNodeExists) {
-		return err // nil after a success
+		return err
 	}
-	// Either another client has created the topic, or the request was sent twice and the
-	// first copy succeeded. The random topic id shows which. Without an id, compare the
-	// data.
+	// Either another client has created the topic, or the request was sent twice and the first attempt succeeded. The random
+	// topic id shows which. Without an id, compare the data.
 	r, err := s.doOne(ctx, session.Get(TopicPath(name), nil))
-	if errors.Is(err, session.ErrNoNode) { // it was deleted again meanwhile
+	if errors.Is(err, session.ErrNoNode) {
 		return kerr.TopicAlreadyExists
 	}
 	if err != nil {
@@ -70,7 +68,7 @@ func (s *Topics) createIfAbsent(ctx context.Context, name string, id protocol.To
 // The multi has three parts: a check that the controller has not changed, the write of the configuration, and the creation of the
 // topic's node. If a part fails for a reason that can be mended, create mends it and sends the multi again.
 func (s *Topics) create(ctx context.Context, name string, data, config []byte) error {
-	done := s.journals.topics.creating(name) // records that this process is creating the topic
+	done := s.journals.topics.creating(name)
 	defer done()
 	path := TopicConfig(name).Path()
 	configure := session.Create(path, config, session.Persistent)

@@ -12,8 +12,7 @@ import (
 )
 
 // A topic is deleted in two steps. Any broker creates a request, a znode below /admin/delete_topics. The controller then has the
-// replicas deleted, and removes the topic's znodes and the request. The controller writes through a Fenced, whose writes fail once
-// another controller has been elected.
+// replicas deleted, and removes the topic's znodes and the request.
 
 // RequestDeletion asks the controller to delete a topic. A second request is not an
 // error. The error wraps kerr.UnknownTopicOrPartition if the topic does not exist.
@@ -113,7 +112,7 @@ func (f *Fenced) deleteTree(ctx context.Context, root string) error {
 		slices.Reverse(all)
 		err := f.deleteAll(ctx, all)
 		if errors.Is(err, session.ErrNotEmpty) {
-			continue // a node was created below in the meantime
+			continue
 		}
 		return err
 	}

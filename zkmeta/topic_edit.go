@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// This file has the controller's writes of topic assignments. They are "fenced": they fail once another controller has been elected.
-// An entry's Mzxid is the ZooKeeper transaction that last wrote the assignment, or 0 if the assignment is not known.
+// This file has the controller's fenced writes of topic assignments. An entry's Mzxid is the ZooKeeper transaction that last wrote
+// the assignment, or 0 if the assignment is not known.
 
 // SetTopicAssignment overwrites a topic's assignment, as the controller. It does not
 // validate it: the controller writes back what it has read, and must not fail because of,
@@ -64,7 +64,6 @@ func (f *Fenced) EditTopics(ctx context.Context, topics []TopicEntry,
 	return results, nil
 }
 
-// readTopicsInto overwrites each entry with what ZooKeeper has for its topic.
 func (f *Fenced) readTopicsInto(ctx context.Context, entries []*TopicEntry) error {
 	var names []string
 	for _, e := range entries {
@@ -104,7 +103,7 @@ func (f *Fenced) editOnce(ctx context.Context, entries []*TopicEntry,
 		e := sent[i]
 		switch {
 		case errors.Is(r.Err, session.ErrBadVersion):
-			// If the conflict was with a resent copy of this write, the next edit finds nothing to change.
+			// If the conflict was with an earlier attempt of this write, the next edit finds nothing to change.
 			*e = TopicEntry{Name: e.Name}
 			conflicts = append(conflicts, e)
 		case r.Err != nil:

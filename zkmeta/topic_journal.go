@@ -11,8 +11,8 @@ const journalSize = 4096
 
 // topicJournals has a journal for each znode whose children are named after topics.
 type topicJournals struct {
-	topics           topicJournal // for TopicsPath
-	deletionRequests topicJournal // for DeleteTopicsPath
+	topics           topicJournal
+	deletionRequests topicJournal
 }
 
 // topicJournal lists the topics whose znodes this process has recently created or deleted. ZooKeeper's watch reports only that the
@@ -39,7 +39,6 @@ func (j *topicJournal) creating(name string) (done func()) {
 	}
 }
 
-// wrote records a finished write.
 func (j *topicJournal) wrote(name string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

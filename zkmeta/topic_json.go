@@ -47,7 +47,6 @@ func (t TopicAssignment) encodeUnchecked() []byte {
 		[]byte(`},"adding_replicas":{`), adding, []byte(`},"removing_replicas":{`), removing, []byte(`}}`))
 }
 
-// appendReplicas appends a partition with a list of broker ids to the members of a JSON object.
 func appendReplicas(members []byte, partition int32, replicas []int32) []byte {
 	if len(members) > 0 {
 		members = append(members, ',')
@@ -72,7 +71,6 @@ func DecodeTopicAssignment(topic string, data []byte) (TopicAssignment, error) {
 	return decode(TopicPath(topic), data, readTopicAssignment)
 }
 
-// readTopicAssignment reads the members of the node's JSON object. r keeps the first error, which the caller checks.
 func readTopicAssignment(r reader) (t TopicAssignment) {
 	if id := fieldOr(r, "topic_id", ""); id != "" {
 		parsed, err := protocol.ParseTopicID(id)

@@ -22,8 +22,8 @@ import (
 // a topic has come and gone between two calls.
 type TopicList struct {
 	tree    tree
-	parent  string          // the znode whose children are named after the topics
-	journal *topicJournal   // this process's writes of these children
+	parent  string // the znode whose children are named after the topics
+	journal *topicJournal
 	names   map[string]bool // the topics at the last call of Next
 	count   childCount      // the counts of creations and deletions that names reflects
 	cursor  int             // a position in the journal; names reflects all writes before it
@@ -61,7 +61,7 @@ func (l *TopicList) Next(ctx context.Context, w *session.Watch) (TopicChanges, e
 		return changes, nil
 	}
 	r, err := l.tree.doOne(ctx, session.Children(l.parent, w))
-	if err != nil && !errors.Is(err, session.ErrNoNode) { // without the parent node, there are no topics
+	if err != nil && !errors.Is(err, session.ErrNoNode) {
 		return TopicChanges{}, fmt.Errorf("list the topics in %s: %w", l.parent, err)
 	}
 	l.names = make(map[string]bool, len(r.Children))
@@ -77,7 +77,7 @@ func (l *TopicList) Next(ctx context.Context, w *session.Watch) (TopicChanges, e
 // readOwnChanges finds the changes by reading only the topics in the journal. ok is false if the caller must list all
 // topics instead: if the list is short, after an error, or if ZooKeeper's counts differ from the changes that it finds.
 func (l *TopicList) readOwnChanges(ctx context.Context, w *session.Watch) (changes TopicChanges, ok bool) {
-	if len(l.names) <= shortList { // listing so few topics costs no more than the reads below
+	if len(l.names) <= shortList {
 		return changes, false
 	}
 	stat, err := l.tree.zk.ChildStat(ctx, l.tree.session, l.parent, w)
@@ -89,7 +89,7 @@ func (l *TopicList) readOwnChanges(ctx context.Context, w *session.Watch) (chang
 	if parentReplaced {
 		return changes, false
 	}
-	if count == l.count { // nothing has changed
+	if count == l.count {
 		return changes, true
 	}
 	created, deleted := count.changesSince(l.count)

@@ -102,12 +102,12 @@ func (s *Topics) Update(ctx context.Context, name string, edit func(*TopicAssign
 		r, err := s.doOne(ctx, session.Set(TopicPath(name), data, e.ZkVersion))
 		if errors.Is(err, session.ErrBadVersion) {
 			if !r.Resent {
-				continue // another client has written in between
+				continue
 			}
-			// The request was sent again after a lost connection, and its first copy may have succeeded.
+			// The request was sent again after a lost connection, and its first attempt may have succeeded.
 			stored, err := s.doOne(ctx, session.Get(TopicPath(name), nil))
 			if err != nil || !bytes.Equal(stored.Data, data) {
-				continue // the node is not known to have our data, so start again
+				continue
 			}
 			return nil
 		}

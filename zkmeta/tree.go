@@ -22,7 +22,6 @@ func (z tree) doOne(ctx context.Context, op session.Op) (session.Result, error) 
 	return z.zk.Do1(ctx, z.session, op)
 }
 
-// ensurePath creates a persistent node without data, and its parents, if they are missing.
 func (z tree) ensurePath(ctx context.Context, path string) error {
 	if err := z.createRecursive(ctx, path, nil); err != nil && !errors.Is(err, session.ErrNodeExists) {
 		return err
@@ -62,10 +61,8 @@ func (z tree) createRecursive(ctx context.Context, path string, data []byte) err
 	return err
 }
 
-// parent returns the parent of a node: "/a" for "/a/b", and "/" for "/a".
 func parent(path string) string { return path[:max(strings.LastIndexByte(path, '/'), 1)] }
 
-// pathsBelow returns the paths of children of a node.
 func pathsBelow(parent string, names []string) []string {
 	paths := make([]string, len(names))
 	for i, name := range names {
@@ -117,7 +114,6 @@ func (z tree) getOrWatch(ctx context.Context, path string, w *session.Watch) (r 
 		if err != nil {
 			return session.Result{}, false, err
 		}
-		// The node was created between the two operations, so read it again.
 	}
 }
 
@@ -136,7 +132,6 @@ func (z tree) getAll(ctx context.Context, paths []string, w *session.Watch) []se
 	return z.zk.Do(ctx, z.session, ops...)
 }
 
-// childPaths returns the paths of the children of all parents.
 func (z tree) childPaths(ctx context.Context, parents []string) ([]string, error) {
 	ops := make([]session.Op, len(parents))
 	for i, path := range parents {

@@ -35,8 +35,8 @@ func OwnerACL(path string) []session.ACL {
 // CheckAccess returns an error if this client may not register a broker, because the nodes of the
 // cluster belong to others. It changes nothing.
 func (c *Cluster) CheckAccess(ctx context.Context) error {
-	// Try to create a node in a transaction that cannot succeed: its second operation checks for an impossible version.
-	// So the node is never created, but the result of the first operation shows whether it was allowed.
+	// Try to create a node in a multi that cannot succeed: its second operation checks for an impossible version. So the node
+	// is never created, but the result of the first operation shows whether it was allowed.
 	r, err := c.doOne(ctx, session.Multi(
 		session.Create(BrokerIDsPath+"/access", nil, session.Ephemeral),
 		session.Check(BrokerIDsPath, math.MaxInt32),
@@ -44,13 +44,13 @@ func (c *Cluster) CheckAccess(ctx context.Context) error {
 	if err == nil {
 		return nil // not expected, but the creation was allowed then
 	}
-	if len(r.Multi) == 0 { // without results of the operations, the request itself has failed
+	if len(r.Multi) == 0 {
 		return err
 	}
 	var failed *session.OpError
 	createDenied := errors.As(r.Multi[0].Err, &failed) && errors.Is(failed, session.ErrNoAuth)
 	if !createDenied {
-		return nil // the transaction has failed as intended, or for a reason other than access
+		return nil // the multi has failed as intended, or for a reason other than access
 	}
 	return fmt.Errorf("this broker may not write the nodes of the cluster in ZooKeeper. %s", c.owners(ctx, BrokerIDsPath))
 }

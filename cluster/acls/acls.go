@@ -1,5 +1,5 @@
-// Package acls keeps the cluster's ACLs in ZooKeeper, where Kafka keeps them, and this broker's copy
-// of them. Package security/acl uses the copy to authorize requests.
+// Package acls keeps the cluster's ACLs in ZooKeeper, where Kafka keeps them, and caches them in this broker. Package
+// security/acl uses the cache to authorize requests, and defines the words of ACLs.
 package acls
 
 import (
@@ -15,11 +15,10 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// Store has a copy of all ACLs, and changes them. Its methods may be called concurrently after
-// Start.
+// Store caches all ACLs, and changes them. Its methods may be called concurrently after Start.
 //
-// Only one goroutine at a time reads or writes ACLs in ZooKeeper and then updates the copy, so that
-// a late response does not replace a newer one. Authorization never waits for that goroutine, because it reads an immutable snapshot.
+// Only one goroutine at a time reads or writes ACLs in ZooKeeper and then updates the cache, so that a late response does not replace
+// a newer one. Authorization never waits for that goroutine, because it reads an immutable snapshot.
 //
 // ZooKeeper keeps literal and prefixed ACLs apart, and each kind has its own notifications of changes. So there is one listener for
 // each kind. A listener calls Store.apply with new notifications. It calls Store.load at its start, and if it has missed some.
@@ -81,7 +80,6 @@ func (s *Store) acquire(ctx context.Context) error { return async.Acquire(ctx, s
 
 func (s *Store) release() { <-s.busy }
 
-// load reads all literal or prefixed ACLs.
 func (s *Store) load(ctx context.Context, kind acl.PatternKind) error {
 	if err := s.acquire(ctx); err != nil {
 		return err
@@ -97,13 +95,13 @@ func (s *Store) load(ctx context.Context, kind acl.PatternKind) error {
 			return fmt.Errorf("%w: correct the node or delete it", p.Err)
 		}
 	}
-	former := s.Snapshot().Patterns(&acl.Filter{Type: acl.AnyType, Kind: kind}) // all patterns of this kind in the copy
+	former := s.Snapshot().Patterns(&acl.Filter{Type: acl.AnyType, Kind: kind}) // all patterns of this kind in the cache
 	s.update(read, former)
 	s.loaded[kind] = true
 	return nil
 }
 
-// apply reads the ACLs of the resource patterns that notifications name, and updates the copy.
+// apply reads the ACLs of the resource patterns that notifications name, and updates the cache.
 func (s *Store) apply(ctx context.Context, kind acl.PatternKind, notifications []zkmeta.Notification) error {
 	var patterns []acl.Pattern
 	named := map[acl.Pattern]bool{}
@@ -126,12 +124,12 @@ func (s *Store) apply(ctx context.Context, kind acl.PatternKind, notifications [
 	if err != nil {
 		return err
 	}
-	s.update(read, nil) // nil: the patterns that were not read stay as they are
+	s.update(read, nil)
 	return nil
 }
 
-// update stores ACLs from ZooKeeper in the copy. After a full load, the parameter former has the patterns that the copy had before.
-// Those that ZooKeeper no longer has are removed. The caller has called acquire.
+// update stores ACLs from ZooKeeper in the cache. After a full load, the parameter former has the patterns that the cache had
+// before. Those that ZooKeeper no longer has are removed. The caller has called acquire.
 func (s *Store) update(read []zkmeta.PatternACLs, former []acl.Pattern) {
 	changed := make(map[acl.Pattern][]acl.Entry, len(read))
 	for _, p := range former {

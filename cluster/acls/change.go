@@ -14,9 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// This file changes ACLs in ZooKeeper, and then in the Store's copy in memory. An ACL (acl.Binding) consists of a pattern,
-// which names resources, and an entry, which allows or denies an operation. All entries of one pattern share a znode, so each
-// change becomes one edit for each pattern.
+// This file changes ACLs in ZooKeeper, and then in the cache. All entries of one pattern share a znode, so each change becomes
+// one edit for each pattern.
 
 // Create stores ACLs. It returns an error or nil for each of them, in their order. It is no error if an ACL
 // exists already. This broker applies the ACLs before Create returns, and the others soon after.
@@ -35,7 +34,7 @@ func (s *Store) Remove(ctx context.Context, bindings []acl.Binding) []error {
 // stored ones, and those that bindings has for this pattern.
 func (s *Store) change(ctx context.Context, bindings []acl.Binding, combine func(stored, given []acl.Entry) []acl.Entry) []error {
 	errs := make([]error, len(bindings))
-	byPattern := map[acl.Pattern][]int{} // indexes of bindings
+	byPattern := map[acl.Pattern][]int{}
 	var edits []zkmeta.ACLEdit
 	for i, b := range bindings {
 		if err := zkmeta.CheckACLPattern(b.Pattern); err != nil {
@@ -57,7 +56,7 @@ func (s *Store) change(ctx context.Context, bindings []acl.Binding, combine func
 	results, err := s.edit(ctx, edits)
 	for n, e := range edits {
 		for _, i := range byPattern[e.Pattern] {
-			if err != nil { // no edit was tried
+			if err != nil {
 				errs[i] = err
 			} else {
 				errs[i] = results[n].Err
@@ -67,7 +66,6 @@ func (s *Store) change(ctx context.Context, bindings []acl.Binding, combine func
 	return errs
 }
 
-// union returns the old entries and the added ones that are not among them.
 func union(old, added []acl.Entry) []acl.Entry {
 	all := slices.Clip(old) // so that append does not write into the caller's array
 	known := make(map[acl.Entry]bool, len(old)+len(added))
@@ -83,8 +81,7 @@ func union(old, added []acl.Entry) []acl.Entry {
 	return all
 }
 
-// edit changes ACLs in ZooKeeper and in the copy in memory. It returns one result for each edit. Only one goroutine at a time
-// is allowed to do this, so that a late response does not replace a newer one in the copy.
+// edit changes ACLs in ZooKeeper and in the cache. It returns one result for each edit.
 func (s *Store) edit(ctx context.Context, edits []zkmeta.ACLEdit) ([]zkmeta.PatternACLs, error) {
 	if len(edits) == 0 {
 		return nil, nil
@@ -95,7 +92,7 @@ func (s *Store) edit(ctx context.Context, edits []zkmeta.ACLEdit) ([]zkmeta.Patt
 	defer s.release()
 	results := s.zk.Edit(ctx, edits)
 	succeeded := slices.DeleteFunc(slices.Clone(results), func(r zkmeta.PatternACLs) bool { return r.Err != nil })
-	s.update(succeeded, nil) // nil: no other patterns are removed from the copy
+	s.update(succeeded, nil)
 	for i := range results {
 		r := &results[i]
 		if tooLarge, ok := errors.AsType[*session.TooLargeError](r.Err); ok {
@@ -118,7 +115,7 @@ func (s *Store) Delete(ctx context.Context, filters []acl.Filter) ([][]Deleted, 
 	var edits []zkmeta.ACLEdit
 	matched := map[acl.Pattern]*matches{}
 	for i := range filters {
-		// The copy in memory may lack the newest ACLs. The patterns that the filter names exactly are therefore edited in any case.
+		// The cache may lack the newest ACLs. The patterns that the filter names exactly are therefore edited in any case.
 		for _, p := range slices.Concat(s.Snapshot().Patterns(&filters[i]), filters[i].Named()) {
 			if matched[p] != nil { // the pattern has an edit already, which applies all filters
 				continue
@@ -151,12 +148,11 @@ func (s *Store) Delete(ctx context.Context, filters []acl.Filter) ([][]Deleted, 
 	return deleted, err
 }
 
-// matches are the entries of one pattern that filters match.
 type matches struct {
 	pattern acl.Pattern
 	filters []acl.Filter
 	found   []acl.Entry
-	first   map[acl.Entry]int // for each entry in found, the index of the first filter that matches it
+	first   map[acl.Entry]int
 }
 
 // remove returns the entries that no filter matches, and adds the matching ones to m.found. An edit calls it again if another broker

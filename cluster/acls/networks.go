@@ -7,7 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// maxLoggedACLs limits the ACLs in one line of the log.
 const maxLoggedACLs = 20
 
 // logNetworks names the ACLs for networks. Kafka 3.9 and earlier releases store them without any effect, so the operator may not

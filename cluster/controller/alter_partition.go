@@ -9,8 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file passes AlterPartition requests to the controller's event loop, where the isrChanger serves them.
-
 // ISRResult is the result of one ISRChange.
 type ISRResult struct {
 	State          zkmeta.PartitionState
@@ -27,11 +25,11 @@ type ISRResult struct {
 
 // alterPartitionRequest is a leader's request for ISR changes.
 type alterPartitionRequest struct {
-	term        *activeTerm // the period as controller in which the request arrived
+	term        *activeTerm
 	broker      int32
 	brokerEpoch int64
 	changes     []ISRChange
-	done        chan alterPartitionResponse // capacity 1
+	done        chan alterPartitionResponse
 
 	// If there are many changes, the loop handles them in several steps.
 	handled  int // the number of changes that were handled so far

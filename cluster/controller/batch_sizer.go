@@ -20,14 +20,12 @@ const (
 	// minBatchSize is the smallest size of a step, and the size of the first one. The writes for 20 items fit into one ZooKeeper
 	// transaction, so a smaller step would hardly be faster.
 	minBatchSize = 20
-	// maxBatchSize is the largest size of a step.
 	maxBatchSize = 1000
 	// tinyStep is the number of items up to which a step takes only about one round trip. Such steps occur when a task has
 	// fewer items left than the sizer allows.
 	tinyStep = minBatchSize / 4
 )
 
-// size returns how many items the next step handles.
 func (s *batchSizer) size() int { return max(s.nextSize, minBatchSize) }
 
 // recordStep adapts the sizer after a step that started at begin and handled this number of items. After a slow step, the size shrinks
@@ -48,9 +46,9 @@ func (s *batchSizer) recordStep(items int, begin time.Time) {
 	}
 	switch {
 	case elapsed > shrinkAbove:
-		fitting := int(time.Duration(items) * shrinkAbove / elapsed) // the number of items that fit into shrinkAbove
+		fitting := int(time.Duration(items) * shrinkAbove / elapsed)
 		s.nextSize = max(minBatchSize, min(s.size(), fitting))
-	case elapsed < growBelow && items >= s.size(): // the step was full, and still fast
+	case elapsed < growBelow && items >= s.size():
 		s.nextSize = min(maxBatchSize, 2*s.size())
 	}
 }

@@ -14,8 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file encodes the controller's requests to a broker: LeaderAndIsr, UpdateMetadata and StopReplica. An updateBatch is the
-// content of one request. A "role" is one partition's entry in a LeaderAndIsr request.
+// This file encodes the controller's requests to a broker: LeaderAndIsr, UpdateMetadata and StopReplica.
 //
 // LeaderAndIsr and UpdateMetadata requests are put together from pieces that are encoded once for all brokers. In the calls of
 // package wire, the last argument, true, selects the encoding of flexible versions.
@@ -50,7 +49,6 @@ func newBrokerSet(brokers []zkmeta.LiveBroker, interBroker string) *brokerSet {
 	return set
 }
 
-// request creates the request that delivers a batch to a broker.
 func (b updateBatch) request(header updatemetadata.Header, brokers *brokerSet) kmsg.Request {
 	switch b.kind {
 	case kindLeaderAndISR:
@@ -62,7 +60,6 @@ func (b updateBatch) request(header updatemetadata.Header, brokers *brokerSet) k
 	}
 }
 
-// leaderAndISR creates a LeaderAndIsr request.
 func (b updateBatch) leaderAndISR(header updatemetadata.Header, brokers *brokerSet) kmsg.Request {
 	const headerBytes, topicBytes = 24, 24 // estimates, only for the capacity of the buffer
 	topics := byTopic(slices.Clone(b.roles))
@@ -90,7 +87,6 @@ func (b updateBatch) leaderAndISR(header updatemetadata.Header, brokers *brokerS
 	return &peer.Encoded{Request: &kmsg.LeaderAndISRRequest{Version: leaderAndISRVersion}, Body: pieces}
 }
 
-// byTopic sorts roles by topic, and returns one list of roles for each topic.
 func byTopic(roles []role) (topics [][]role) {
 	slices.SortStableFunc(roles, func(a, b role) int { return strings.Compare(a.topic.name, b.topic.name) })
 	for len(roles) > 0 {
@@ -104,7 +100,6 @@ func byTopic(roles []role) (topics [][]role) {
 	return topics
 }
 
-// encodeLeaders encodes an array with the endpoint of each live broker that is the leader in one of the roles.
 func (s *brokerSet) encodeLeaders(roles []role) []byte {
 	named := map[int32]bool{}
 	var leaders []byte
@@ -130,13 +125,12 @@ func (b updateBatch) updateMetadata(header updatemetadata.Header, brokers *broke
 	return &peer.Encoded{Request: &kmsg.UpdateMetadataRequest{Version: updatemetadata.Version}, Body: req.Body()}
 }
 
-// stopReplica creates a StopReplica request.
 func (b updateBatch) stopReplica(header updatemetadata.Header) kmsg.Request {
 	req := kmsg.NewPtrStopReplicaRequest()
 	req.ControllerID = header.ControllerID
 	req.ControllerEpoch = header.ControllerEpoch
 	req.BrokerEpoch = header.BrokerEpoch
-	topicIndex := map[string]int{} // the position of each topic in req.Topics
+	topicIndex := map[string]int{}
 	for _, e := range b.stops {
 		topic := protocol.TopicEntry(&req.Topics, topicIndex, e.key.Topic, func() kmsg.StopReplicaRequestTopic {
 			return kmsg.StopReplicaRequestTopic{Topic: e.key.Topic}

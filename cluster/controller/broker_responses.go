@@ -8,21 +8,16 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file decodes the responses of brokers to the controller's requests. An update batch is the content of one request. A "role" is
-// one partition's entry in LeaderAndIsr, and a "stop" is one in StopReplica.
-
-// brokerResponse is a broker's response to one update batch.
 type brokerResponse struct {
 	broker          int32
-	brokerEpoch     int64 // the epoch of the registration to which the batch was sent
-	controllerEpoch int32 // the controller epoch in which the batch was sent
-	errorCode       int16 // the error code of the whole response
-	afterFailure    bool  // the previous request to this broker got no response
+	brokerEpoch     int64
+	controllerEpoch int32
+	errorCode       int16
+	afterFailure    bool // the previous request to this broker got no response
 	roles           []roleResponse
-	stops           map[protocol.TopicPartition]int16 // the error codes of the replicas that were to be deleted
+	stops           map[protocol.TopicPartition]int16
 }
 
-// roleResponse is a broker's response to one role.
 type roleResponse struct {
 	*sharedRole // the partition, leader and leader epoch that the role has named
 	errorCode   int16
@@ -52,7 +47,6 @@ func (r brokerResponse) failedPartitions() (first protocol.TopicPartition, code 
 	return first, code, n
 }
 
-// readResponse extracts the results for the batch's partitions from a response.
 func (b updateBatch) readResponse(broker int32, header updatemetadata.Header, resp kmsg.Response) brokerResponse {
 	result := brokerResponse{broker: broker, brokerEpoch: header.BrokerEpoch, controllerEpoch: header.ControllerEpoch}
 	switch resp := resp.(type) {
@@ -85,7 +79,6 @@ func (b updateBatch) readResponse(broker int32, header updatemetadata.Header, re
 	return result
 }
 
-// readRoles returns the roles that a response names, with their error codes.
 func readRoles(roles []role, resp *kmsg.LeaderAndISRResponse) []roleResponse {
 	type key struct {
 		topic     protocol.TopicID

@@ -10,9 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file handles brokers that have registered. A term is this broker's time as the controller, and t.st is its picture of the
-// cluster. Each live broker gets an outbox, which queues and sends the controller's requests to it.
-
 // onBrokerStartup sends the states of all partitions to the new brokers, and tells all other brokers about them.
 // Then it elects leaders for partitions that have none, and resumes deletions.
 func (t *term) onBrokerStartup(started []zkmeta.LiveBroker) error {
@@ -54,14 +51,14 @@ func (t *term) startOutbox(b *broker, justRegistered bool) {
 		sender:  t.sender,
 		backoff: t.cfg.ResendBackoff,
 		logger:  t.logger,
-		brokers: newBrokerSet(nil, ""), // empty, until updateLiveBrokers sets it
+		brokers: newBrokerSet(nil, ""),
 		updates: pendingUpdates{
 			broker:          b.ID,
 			inParts:         b.MetadataInParts,
 			batchPartitions: t.cfg.batchPartitions,
 			justRegistered:  justRegistered,
 		},
-		report: func(r brokerResponse) { // passes results for partitions to the controller's event loop
+		report: func(r brokerResponse) {
 			if len(r.roles)+len(r.stops) > 0 {
 				t.inbox.put(func(e *events) { e.responses = append(e.responses, r) })
 			}
@@ -70,14 +67,13 @@ func (t *term) startOutbox(b *broker, justRegistered bool) {
 	b.outbox.start(t.ctx, &t.wg)
 }
 
-// editOutbox lets the callback add to the updates that wait in the broker's outbox. It does nothing if the broker has no outbox.
+// editOutbox does nothing if the broker has no outbox.
 func (b *broker) editOutbox(change func(updates *pendingUpdates)) {
 	if b.outbox != nil {
 		b.outbox.add(change)
 	}
 }
 
-// informStarted queues the updates that are due because the brokers in ids have just registered.
 func (t *term) informStarted(ids []int32) {
 	hosted := t.st.hostedBy(ids...)
 	roles := rolesByBroker(hosted, ids) // first, because announceOnlineReplicas removes entries from hosted
@@ -98,8 +94,8 @@ func (t *term) announceOnlineReplicas(partitions []*partition) {
 	updates.enqueue(t.st)
 }
 
-// queueFirstUpdates gives each new broker the topics that are being deleted, the states of all other partitions (the "whole state"),
-// and its entries for LeaderAndIsr. From then on, its outbox takes all updates.
+// queueFirstUpdates gives each new broker the topics that are being deleted, the states of all other partitions (the whole state),
+// and its roles. From then on, its outbox takes all updates.
 func (t *term) queueFirstUpdates(ids []int32, roles map[int32][]role) {
 	beingDeleted := t.deleter.storedPartitions() // those with a state in ZooKeeper; brokers have not heard of any others
 	_, deletions := t.st.changesOf(beingDeleted) // the first result is for topics that stay, so it is empty here
@@ -112,7 +108,7 @@ func (t *term) queueFirstUpdates(ids []int32, roles map[int32][]role) {
 	}
 }
 
-// rolesByBroker returns, for each broker in ids, the LeaderAndIsr entries ("roles") of its replicas of these partitions.
+// rolesByBroker returns, for each broker in ids, the roles of its replicas of these partitions.
 func rolesByBroker(partitions []*partition, ids []int32) map[int32][]role {
 	var updates brokerUpdates
 	for _, p := range partitions {

@@ -2,14 +2,12 @@ package controller
 
 import "github.com/gracchus-mq/gracchus/protocol"
 
-// brokerUpdates collects the updates for all brokers from one state change, like Kafka's
-// ControllerBrokerRequestBatch. enqueue then moves them to each broker's outbox, which holds what the broker has yet to be sent.
-// Each outbox is thus locked only once. A "role" is a partition's entry in LeaderAndIsr, and a "stop" its entry in StopReplica.
-// The "whole state" has the states of all partitions.
+// brokerUpdates collects the updates for all brokers from one state change, like Kafka's ControllerBrokerRequestBatch. enqueue
+// then moves them to each broker's outbox. Each outbox is thus locked only once.
 type brokerUpdates struct {
-	roles  map[int32][]role                                 // for LeaderAndIsr, by broker id
-	stops  map[int32][]entry[protocol.TopicPartition, stop] // for StopReplica, by broker id
-	states []*partition                                     // for UpdateMetadata, to all brokers
+	roles  map[int32][]role
+	stops  map[int32][]entry[protocol.TopicPartition, stop]
+	states []*partition
 }
 
 // announce adds the new state of an existing partition: LeaderAndIsr for all of its replicas, and UpdateMetadata for all brokers.
@@ -18,7 +16,6 @@ func (b *brokerUpdates) announce(p *partition) {
 	b.addRolesAndState(p, p.assignment.Replicas, mayCreateLog)
 }
 
-// addRolesAndState adds a LeaderAndIsr update for these replicas, and an UpdateMetadata update for all brokers.
 func (b *brokerUpdates) addRolesAndState(p *partition, replicas []int32, mayCreateLog bool) {
 	b.addRoles(p, replicas, mayCreateLog)
 	b.addState(p)
@@ -30,7 +27,7 @@ func (b *brokerUpdates) addRoles(p *partition, replicas []int32, mayCreateLog bo
 	if b.roles == nil {
 		b.roles = map[int32][]role{}
 	}
-	common := newSharedRole(p) // the part of the role that is the same for all replicas
+	common := newSharedRole(p)
 	for _, id := range replicas {
 		b.roles[id] = append(b.roles[id], role{sharedRole: common, mayCreateLog: mayCreateLog || p.isNewOn(id)})
 	}
@@ -39,7 +36,6 @@ func (b *brokerUpdates) addRoles(p *partition, replicas []int32, mayCreateLog bo
 // addState adds an UpdateMetadata update for all brokers. They get the state that the partition has when enqueue is called.
 func (b *brokerUpdates) addState(p *partition) { b.states = append(b.states, p) }
 
-// addStop adds a StopReplica update for one replica.
 func (b *brokerUpdates) addStop(id int32, tp protocol.TopicPartition, s stop) {
 	if b.stops == nil {
 		b.stops = map[int32][]entry[protocol.TopicPartition, stop]{}
@@ -52,7 +48,7 @@ func (b *brokerUpdates) enqueue(st *state) {
 	if len(b.roles)+len(b.stops)+len(b.states) == 0 {
 		return
 	}
-	// Encode the states once for all brokers, as one "change" for each topic. Each change gets the new updateNumber.
+	// Encode the states once for all brokers, as one change for each topic. Each change gets the new updateNumber.
 	st.updateNumber++
 	changes, deletions := st.changesOf(b.states)
 	partitionCount := 0

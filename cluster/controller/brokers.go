@@ -10,8 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file follows the brokers' registrations in ZooKeeper, and handles brokers that fail. A term is this broker's time as the
-// controller, and t.st is its picture of the cluster. A broker's outbox sends it the controller's requests.
+// This file follows the brokers' registrations in ZooKeeper, and handles brokers that fail.
 
 // readBrokers reads the registrations, and handles the brokers that have failed, started or changed. A broker with a new epoch
 // has restarted, and counts as both failed and started.
@@ -21,8 +20,8 @@ func (t *term) readBrokers() error {
 		return err
 	}
 	changes := t.st.compareRegistrations(live)
-	// Fail-over "evicts" a broker that seems dead by deleting its registration. That may be a mistake, so the broker stays in ISRs that
-	// would otherwise be too small. updateEvicted keeps track of the evicted brokers.
+	// An eviction may be a mistake, so an evicted broker stays in ISRs that would otherwise be too small. updateEvicted keeps track of
+	// the evicted brokers.
 	//
 	// An evicted broker is handled twice. It is in failed when it loses its registration. It is in goneForGood when its session has
 	// ended too, or another process has registered with its id.
@@ -47,11 +46,10 @@ func (t *term) readBrokers() error {
 	return nil
 }
 
-// brokerChanges says how the registrations differ from the brokers that the controller knows.
 type brokerChanges struct {
 	started          []zkmeta.LiveBroker
 	failed           map[int32]bool
-	newAddressOrRack bool // a running broker has new endpoints or a new rack
+	newAddressOrRack bool
 }
 
 // compareRegistrations finds the brokers that have started or failed. It also stores the new endpoints and racks of the others.
@@ -99,7 +97,6 @@ func (t *term) onBrokerFailure(ids map[int32]bool) error {
 	return t.onBrokersOffline(ids)
 }
 
-// onBrokersOffline handles all replicas of these brokers as offline.
 func (t *term) onBrokersOffline(ids map[int32]bool) error {
 	affected := t.st.hostedBy(slices.Collect(maps.Keys(ids))...)
 	return t.onReplicasOffline(affected, func(id int32, _ protocol.TopicPartition) bool { return ids[id] })
@@ -114,7 +111,6 @@ func (t *term) listBrokers() ([]zkmeta.LiveBroker, error) {
 	return live, err
 }
 
-// updateLiveBrokers sends the set of live brokers to all brokers.
 func (t *term) updateLiveBrokers() {
 	live := newBrokerSet(t.st.liveBrokers(), t.cfg.InterBroker)
 	for _, b := range t.st.brokers {
@@ -123,5 +119,5 @@ func (t *term) updateLiveBrokers() {
 			b.outbox.setBrokers(live, endpoint)
 		}
 	}
-	t.publish() // updates what other goroutines can read of the term
+	t.publish()
 }

@@ -8,8 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file takes part in the election of the controller. The broker that creates the ephemeral znode /controller wins. It gets a
-// "claim", which identifies the election, and begins a "term" as the controller. l.scope is the current ZooKeeper session.
+// This file takes part in the election of the controller. The broker that creates the ephemeral znode /controller wins.
 
 // A broker with broken connections or too little memory would be a poor controller. It therefore "yields": it waits for yieldTime,
 // so that another broker can be elected. If there is still no controller afterwards, it takes part in the election after all.
@@ -43,7 +42,6 @@ func (l *loop) tryElection() {
 		l.logger.Debug("another broker is the controller", "broker", znode.BrokerID)
 		l.markDecided()
 	case znodeNamesThisBroker && l.term != nil:
-		// This broker stays the controller.
 	default: // the znode is missing, or it names this broker, which has no term
 		l.endTerm()
 		if ready := l.prepareCandidacy(mayYield); ready {
@@ -61,7 +59,7 @@ func (l *loop) prepareCandidacy(mayYield bool) (ready bool) {
 		return false
 	}
 	if !registered {
-		return false // the watch reports the registration
+		return false
 	}
 	if reason := l.cfg.Yields(); reason != "" && mayYield {
 		l.logger.Info("this broker lets others go first in the controller election", "reason", reason, "for", yieldTime)
@@ -107,7 +105,6 @@ func (l *loop) resignOldClaim() bool {
 	return true
 }
 
-// publishKRaft publishes whether a KRaft controller has taken over, and logs when that changes.
 func (l *loop) publishKRaft(reg zkmeta.ControllerRegistration) {
 	var now *zkmeta.KRaftError
 	if reg.ByKRaft() {

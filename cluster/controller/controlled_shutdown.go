@@ -14,10 +14,9 @@ import (
 // AnyBrokerEpoch is the broker epoch of requests whose version has none. It is not checked.
 const AnyBrokerEpoch = -1
 
-// shutdownResult is the controller's response to a controlled shutdown.
 type shutdownResult struct {
-	led []protocol.TopicPartition // the partitions that the broker still leads
-	err error                     // why the request is refused
+	led []protocol.TopicPartition
+	err error
 }
 
 // ControlledShutdown prepares the shutdown of a broker. A broker calls it before it stops
@@ -34,8 +33,7 @@ type shutdownResult struct {
 // epoch higher than the known one is accepted, because the controller may not have read the
 // new registration yet.
 func (c *Controller) ControlledShutdown(ctx context.Context, broker int32, brokerEpoch int64) ([]protocol.TopicPartition, error) {
-	// runInLoop calls the function below on the controller's goroutine. t has the state of the current term, which lasts from this
-	// controller's election to the next. An error from that function ends the term, so a mere refusal is returned inside the result.
+	// An error from the function below ends the term, so a mere refusal is returned inside the result.
 	result, err := runInLoop(ctx, c, func(t *term) (shutdownResult, error) {
 		if err := t.beginShutdown(broker, brokerEpoch); err != nil {
 			return shutdownResult{err: err}, nil
@@ -52,7 +50,6 @@ func (c *Controller) ControlledShutdown(ctx context.Context, broker int32, broke
 	return result.led, nil
 }
 
-// beginShutdown marks a broker as shutting down.
 func (t *term) beginShutdown(id int32, epoch int64) error {
 	b, live := t.st.brokers[id]
 	if !live {
@@ -72,7 +69,7 @@ func (t *term) moveLeaderships(id int32) ([]protocol.TopicPartition, error) {
 	var led, followed []*partition
 	for _, p := range t.st.hostedBy(id) {
 		switch {
-		case len(p.assignment.Replicas) == 1: // no other replica could take over
+		case len(p.assignment.Replicas) == 1:
 		case p.state.Leader == id:
 			led = append(led, p)
 		default:
@@ -88,14 +85,13 @@ func (t *term) moveLeaderships(id int32) ([]protocol.TopicPartition, error) {
 	}
 	var kept []protocol.TopicPartition
 	for _, p := range led {
-		if p.state.Leader == id { // the election has found no other leader
+		if p.state.Leader == id {
 			kept = append(kept, p.TopicPartition)
 		}
 	}
 	return kept, nil
 }
 
-// stopFollowing tells a broker to stop following partitions, and removes it from their ISRs.
 func (t *term) stopFollowing(id int32, followed []*partition) error {
 	var b brokerUpdates
 	for _, p := range followed {
@@ -110,6 +106,5 @@ func (t *term) stopFollowing(id int32, followed []*partition) error {
 		others := lists.Filter(p.assignment.Replicas, func(other int32) bool { return other != id })
 		b.addRolesAndState(p, others, mayCreateLog)
 	}
-	// update writes each partition's new state to ZooKeeper, and then calls notifyOtherReplicas for it.
 	return t.writer.update(followed, withoutBroker, notifyOtherReplicas)
 }

@@ -1,16 +1,23 @@
-// Package controller implements the cluster's controller, as KafkaController does in Kafka.
-// The brokers elect one controller by the ephemeral znode /controller. It reads the
-// cluster's state from ZooKeeper, elects partition leaders, writes partition states, and
-// sends LeaderAndIsr, UpdateMetadata and StopReplica requests to every broker, its own
-// included. A cluster of one broker takes the same path. The znodes and requests are those
-// of Kafka 3.9, so Kafka's brokers and tools work with this controller.
+// Package controller implements the cluster's controller, as KafkaController does in Kafka. The brokers elect one controller by
+// the ephemeral znode /controller. It reads the cluster's state from ZooKeeper, elects partition leaders, writes partition states,
+// and sends LeaderAndIsr, UpdateMetadata and StopReplica requests to every broker, its own included. A cluster of one broker takes
+// the same path. The znodes and requests are those of Kafka 3.9, so Kafka's brokers and tools work with this controller.
 //
 // One goroutine, the event loop, owns all of this state. ZooKeeper watches, broker responses and API handlers add events to the
 // loop's inbox. Each broker has an outbox, which sends its pending updates without blocking the loop. The loop encodes each change
 // once, and the outboxes share it (docs/design/scale.md).
 //
-// A "term" is this broker's time as the controller. Its writes to ZooKeeper are "fenced": they fail if another controller has been
-// elected since. The exceptions are the write of /feature, and the deletion of an unreachable broker's registration.
+// Package election defines the words of elections, and package failover those of fail-over. These are the controller's own:
+//
+//   - A term is this broker's time as the controller. The type term holds its state, and only the loop uses it. The field st is
+//     the controller's picture of the cluster. A claim identifies the election that began the term.
+//   - The writes of a term are fenced: they fail if another controller has been elected since. The exceptions are the write of
+//     /feature, and the deletion of an unreachable broker's registration.
+//   - A role is a partition's entry in LeaderAndIsr, and a stop is its entry in StopReplica.
+//   - A change has new states of some partitions of one topic, for UpdateMetadata. A whole state has the states of all partitions.
+//   - A move is the reassignment of a partition, and its leavers are the replicas that it removes. A replica is abandoned if only
+//     a cancelled or replaced move has wanted it.
+//   - A partition is restored if its state comes from a backup, and it has had no leader since.
 package controller
 
 import (
@@ -62,13 +69,13 @@ type Controller struct {
 	ended  chan struct{}                     // closed when the loop has ended; nil until Start
 	active atomic.Pointer[activeTerm]        // set by the loop when this broker is elected
 	kraft  atomic.Pointer[zkmeta.KRaftError] // nil unless a KRaft controller has taken over
-	counts counts                            // for the metrics
+	counts counts
 }
 
 // activeTerm is the part of the loop's term that other goroutines may read. It is
 // immutable.
 type activeTerm struct {
-	claim  zkmeta.Claim    // identifies the election that was won: its controller epoch and its ZooKeeper session
+	claim  zkmeta.Claim
 	ctx    context.Context // ends when the term ends
 	epochs map[int32]int64 // broker epochs by broker id
 }
@@ -161,7 +168,6 @@ func (c *Controller) Stop(ctx context.Context) error {
 	return nil
 }
 
-// resignTimeout bounds the deletion of the /controller znode in Stop.
 const resignTimeout = 2 * time.Second
 
 // resign deletes the /controller znode, so that another broker can be elected before this
@@ -170,11 +176,11 @@ const resignTimeout = 2 * time.Second
 func (c *Controller) resign(ctx context.Context, claim zkmeta.Claim) error {
 	bounded, cancel := context.WithTimeout(ctx, resignTimeout)
 	defer cancel()
-	err := c.zk.Fenced(claim).Resign(bounded) // a fenced write fails if another broker has been elected since
+	err := c.zk.Fenced(claim).Resign(bounded)
 	switch {
 	case err == nil, errors.Is(err, zkmeta.ErrNotController), errors.Is(err, session.ErrExpired):
 		return nil // in all three cases, this broker is no longer the controller
-	case bounded.Err() != nil && ctx.Err() == nil: // resignTimeout has passed
+	case bounded.Err() != nil && ctx.Err() == nil:
 		c.cfg.Logger.Debug("could not delete the /controller znode in time; ZooKeeper deletes it when the session ends", "err", err)
 		return nil
 	}

@@ -20,10 +20,10 @@ const topicsAtOnce = 32
 // deleter deletes topics. For each topic, it removes the leaders, asks the brokers to delete all replicas, and finally deletes the
 // znodes. A deletion in st.deletions tracks which replicas of a topic are gone. Only the controller's event loop calls the deleter.
 type deleter struct {
-	*shared              // has the controller's state (st), and the client that writes to ZooKeeper (fenced)
-	writer  *stateWriter // changes partition states in ZooKeeper
-	mover   *mover       // runs reassignments, which are called moves
-	topics  *topicReader // follows the znodes of topics
+	*shared
+	writer *stateWriter
+	mover  *mover
+	topics *topicReader
 	// requests follows /admin/delete_topics. It reads only what has changed, because thousands of requests may wait for a broker.
 	requests *zkmeta.TopicList
 
@@ -32,7 +32,6 @@ type deleter struct {
 	due map[*deletion]bool
 }
 
-// startRequested reads new requests for deletions and starts them.
 func (x *deleter) startRequested() error {
 	if err := x.readRequests(); err != nil {
 		return err
@@ -55,14 +54,14 @@ func (x *deleter) readRequests() error {
 	}
 	slices.Sort(names)
 	enabled := x.cfg.Settings.Broker().Topics.DeleteEnable
-	var drop []string // the requests that are removed without being carried out
+	var drop []string
 	var toDelete []*topic
 	for _, name := range names {
 		topic, known := x.st.topics[name]
 		switch {
 		case !enabled:
 			drop = append(drop, name)
-		case !known && !x.topics.unreadable[name]: // the topic does not exist
+		case !known && !x.topics.unreadable[name]:
 			drop = append(drop, name)
 		case !known:
 			x.logger.Error("cannot read the znode of a topic that is to be deleted; the topic is not deleted", "topic", name)
@@ -156,7 +155,6 @@ func (x *deleter) resume() error {
 	return x.finish(done)
 }
 
-// inOrder returns all deletions, by the names of their topics.
 func (x *deleter) inOrder() []*deletion {
 	return slices.SortedFunc(maps.Values(x.st.deletions), compareNames)
 }
@@ -172,7 +170,7 @@ func (x *deleter) begin(deletions []*deletion) error {
 		x.logger.Debug("deleting a topic", "topic", d.topic.name)
 		all = append(all, d.storedPartitions()...)
 	}
-	b := brokerUpdates{states: all} // UpdateMetadata tells all brokers that these partitions are being deleted
+	b := brokerUpdates{states: all}
 	b.enqueue(x.st)
 	// The new state in ZooKeeper is the result of an election in which all online replicas leave.
 	next := func(p *partition) (zkmeta.PartitionState, bool) {
@@ -211,7 +209,6 @@ func (x *deleter) finish(done []*deletion) error {
 	return errors.Join(errs...)
 }
 
-// handleResponse processes a broker's response to the deletion of replicas.
 func (x *deleter) handleResponse(r brokerResponse) {
 	for tp, code := range r.stops {
 		// A replica is deleted for a reassignment, or with its topic. The response does not say which, so pass the result to both.

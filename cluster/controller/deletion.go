@@ -8,21 +8,19 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// replicaID is one replica of one partition.
 type replicaID struct {
 	protocol.TopicPartition
 	broker int32
 }
 
-// removal is the progress of deleting one replica.
 type removal int
 
 const (
-	removalWaiting        removal = iota // the request is not sent yet
-	removalStarted                       // the broker has been asked to delete the replica
-	removalRetriesOnError                // like removalStarted, but an error leads to another attempt; see brokerOnline
-	removalDone                          // the replica is deleted
-	removalIneligible                    // the broker is offline, or could not delete the replica
+	removalWaiting removal = iota // the request is not sent yet
+	removalStarted
+	removalRetriesOnError // like removalStarted, but an error leads to another attempt; see brokerOnline
+	removalDone
+	removalIneligible // the broker is offline, or could not delete the replica
 )
 
 // deletion is the deletion of one topic. It is a pure state machine: each method handles
@@ -36,8 +34,8 @@ type deletion struct {
 	begun          bool // the partitions have no leader any more, and brokers know of the deletion
 	replicas       map[replicaID]removal
 	waiting        []replicaID // the replicas that start handles next; it skips those that are no longer removalWaiting
-	undeletedCount int         // the number of replicas that are not deleted yet
-	requestedAt    time.Time   // when the deleter last asked a broker to delete a replica
+	undeletedCount int
+	requestedAt    time.Time // when the deleter last asked a broker to delete a replica
 }
 
 func newDeletion(t *topic) *deletion {
@@ -51,7 +49,6 @@ func newDeletion(t *topic) *deletion {
 	return d
 }
 
-// enqueue queues a replica for the next call of start.
 func (d *deletion) enqueue(r replicaID) {
 	d.replicas[r] = removalWaiting
 	d.waiting = append(d.waiting, r)
@@ -77,7 +74,6 @@ func (d *deletion) start(online func(id int32, tp protocol.TopicPartition) bool)
 	return remove
 }
 
-// replicaRemoved handles a broker's response to the deletion of a replica.
 func (d *deletion) replicaRemoved(r replicaID, ok bool) {
 	switch progress := d.replicas[r]; {
 	case progress != removalStarted && progress != removalRetriesOnError: // the response belongs to an earlier attempt
@@ -91,7 +87,6 @@ func (d *deletion) replicaRemoved(r replicaID, ok bool) {
 	}
 }
 
-// replicaOffline handles a replica that went offline.
 func (d *deletion) replicaOffline(r replicaID) {
 	if progress, known := d.replicas[r]; known && progress != removalDone {
 		d.replicas[r] = removalIneligible
@@ -104,7 +99,7 @@ func (d *deletion) replicaOffline(r replicaID) {
 func (d *deletion) brokerOnline(broker int32) {
 	for r, progress := range d.replicas {
 		switch {
-		case r.broker != broker: // a replica of another broker
+		case r.broker != broker:
 		case progress == removalIneligible:
 			d.enqueue(r)
 		case progress == removalStarted:
@@ -113,7 +108,6 @@ func (d *deletion) brokerOnline(broker int32) {
 	}
 }
 
-// giveUp counts the replicas of a broker as deleted.
 func (d *deletion) giveUp(broker int32) {
 	for r, progress := range d.replicas {
 		if r.broker == broker && progress != removalDone {
@@ -123,7 +117,6 @@ func (d *deletion) giveUp(broker int32) {
 	}
 }
 
-// done reports whether all replicas are deleted.
 func (d *deletion) done() bool { return d.undeletedCount == 0 }
 
 // storedPartitions returns, in order, the partitions that have a state in ZooKeeper. Brokers have not heard of any others.
@@ -131,17 +124,14 @@ func (d *deletion) storedPartitions() []*partition {
 	return slices.DeleteFunc(inOrder(d.topic.partitions), func(p *partition) bool { return !p.hasStateZnode })
 }
 
-// blockedBy returns the brokers that block the deletion, in order.
 func (d *deletion) blockedBy() []int32 {
 	return d.brokersWhere(func(progress removal) bool { return progress == removalIneligible })
 }
 
-// awaitedBrokers returns the brokers that have not deleted all their replicas, in order.
 func (d *deletion) awaitedBrokers() []int32 {
 	return d.brokersWhere(func(progress removal) bool { return progress != removalDone })
 }
 
-// brokersWhere returns the brokers with a replica whose progress matches, in order.
 func (d *deletion) brokersWhere(matches func(removal) bool) []int32 {
 	var ids []int32
 	for r, progress := range d.replicas {
@@ -153,7 +143,6 @@ func (d *deletion) brokersWhere(matches func(removal) bool) []int32 {
 	return ids
 }
 
-// assignedBrokers returns the brokers in the topic's assignment, in order.
 func (d *deletion) assignedBrokers() []int32 {
 	var ids []int32
 	for _, p := range d.topic.partitions {

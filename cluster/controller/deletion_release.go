@@ -32,7 +32,7 @@ func (c *Controller) ReleaseFromDeletions(ctx context.Context, broker int32) ([]
 
 func (x *deleter) release(broker int32) error {
 	isDown := x.st.brokers[broker] == nil
-	var released, undeleted []*deletion // the broker has not deleted its replicas of those in undeleted
+	var released, undeleted []*deletion
 	for _, d := range x.inOrder() {
 		switch isAwaited := slices.Contains(d.awaitedBrokers(), broker); {
 		case isAwaited && isDown:

@@ -8,9 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 )
 
-// This file chooses the brokers that are "demoted": they give up their leaderships while links between brokers are broken.
-// A link is the network path between two brokers, its "ends". A broker is "faulty" if it has lost so many links that all of
-// them count as broken. The links of faulty brokers are not listed in cluster.Links.Broken.
+// This file chooses the brokers that are demoted. The "ends" of a link are its two brokers.
 
 // leaderships counts the partitions that a broker leads (all), and those of them that have no other in-sync replica (alone).
 func (s *state) leaderships(broker int32) (all, alone int) {
@@ -51,10 +49,10 @@ func chooseDemoted(links cluster.Links, leaderships func(broker int32) (all, alo
 	left := cluster.Links{Broken: maps.Clone(links.Broken)} // the links that have no demoted end yet
 	demoteFirst := func(a, b int32) int {
 		return cmp.Or(
-			cmp.Compare(left.Count(b), left.Count(a)),   // more broken links
-			cmp.Compare(costs[a].alone, costs[b].alone), // fewer partitions that only this broker can lead
-			cmp.Compare(costs[a].all, costs[b].all),     // fewer leaderships
-			cmp.Compare(b, a),                           // the higher id
+			cmp.Compare(left.Count(b), left.Count(a)),
+			cmp.Compare(costs[a].alone, costs[b].alone),
+			cmp.Compare(costs[a].all, costs[b].all),
+			cmp.Compare(b, a),
 		)
 	}
 	for len(left.Broken) > 0 {

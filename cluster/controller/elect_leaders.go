@@ -15,17 +15,12 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file holds the leader elections that clients and tools request. One goroutine, the loop, owns the controller's state;
-// runInLoop runs a function there and waits for its result. The function gets a *term, which holds the state for as long as
-// this broker is the controller.
-//
-// A leader is "waiting" if it may have lost records, and compares its log with those of the other replicas before it serves.
-// An unclean election ends that wait.
+// This file holds the leader elections that clients and tools request.
 
 // ElectionResult is the result for one partition.
 type ElectionResult struct {
 	Leader      int32 // the new leader; brokers receive the state soon afterwards
-	LeaderEpoch int32 // the new leader's epoch; an unclean election can choose the same leader again, if it was waiting
+	LeaderEpoch int32 // the new leader's epoch; an unclean election can choose the same leader again, if it was a waiting leader
 	// Err is nil if a leader was elected. Otherwise it has Kafka's message and wraps
 	// kerr.ElectionNotNeeded, kerr.PreferredLeaderNotAvailable,
 	// kerr.EligibleLeadersNotAvailable, kerr.InvalidTopicException (the topic is being
@@ -33,11 +28,10 @@ type ElectionResult struct {
 	Err error
 }
 
-// ElectLeaders elects leaders on request (KIP-183, KIP-460). If unclean is false, the
-// preferred replica of each partition becomes leader if it is in sync. If unclean is true,
-// any live replica may become leader of a partition that has none, whatever the topic's
-// configuration is. There is one result for each partition, in order. The error applies to the
-// whole request: kerr.NotController, or the error of ctx. Some leaders may have been elected before the error.
+// ElectLeaders elects leaders on request (KIP-183, KIP-460). If unclean is false, the preferred replica of each partition
+// becomes leader if it is in sync. If unclean is true, any live replica may become leader of a partition that has none, or
+// whose leader is waiting, whatever the topic's configuration is. There is one result for each partition, in order. The error
+// applies to the whole request: kerr.NotController, or the error of ctx. Some leaders may have been elected before the error.
 func (c *Controller) ElectLeaders(ctx context.Context, unclean bool, partitions []protocol.TopicPartition) ([]ElectionResult, error) {
 	// An unclean election chooses the most complete log, so the replicas are asked for their log ends first. The query runs
 	// outside the loop, which must not wait for brokers.
@@ -67,7 +61,6 @@ func (c *Controller) ElectLeaders(ctx context.Context, unclean bool, partitions 
 	}
 }
 
-// needUncleanElection returns the partitions that an unclean election applies to.
 func (e *elector) needUncleanElection(requested []protocol.TopicPartition) (partitions []*partition) {
 	for _, tp := range requested {
 		if p, err := e.partitionToElect(election.UncleanRequested, tp); err == nil {
@@ -138,8 +131,6 @@ func (e *elector) partitionToElect(why election.Kind, tp protocol.TopicPartition
 	return p, nil
 }
 
-// hasRequiredLeader reports whether a partition already has a leader that this kind of
-// election would choose.
 func (e *elector) hasRequiredLeader(why election.Kind, p *partition) bool {
 	if !p.hasStateZnode || p.state.Leader == zkmeta.NoLeader {
 		return false

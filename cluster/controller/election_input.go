@@ -20,7 +20,7 @@ func (s *state) forElection(p *partition) election.Partition {
 		Replicas:     p.assignment.Replicas,
 		Replica:      func(id int32) election.Replica { return s.describeReplica(p, id) },
 		LeaderStatus: p.leaderStatus,
-		Links:        s.links.Links, // the broken network links between brokers
+		Links:        s.links.Links,
 		MinInSync:    p.topic.minInSync,
 	}
 }
@@ -28,8 +28,7 @@ func (s *state) forElection(p *partition) election.Partition {
 // describeReplica returns what an election must know about the replica of p on the broker id.
 func (s *state) describeReplica(p *partition, id int32) election.Replica {
 	b := s.brokers[id]
-	if b == nil { // the broker is not registered
-		// An evicted broker still has its ZooKeeper session, but fail-over has deleted its registration.
+	if b == nil {
 		_, evicted := s.evicted[id]
 		return election.Replica{Evicted: evicted, LastBrokerEpoch: s.admissions.Last(id)}
 	}
@@ -37,7 +36,7 @@ func (s *state) describeReplica(p *partition, id int32) election.Replica {
 		Registered:  true,
 		Online:      !b.offline[p.TopicPartition],
 		Stopping:    b.shuttingDown,
-		Demoted:     s.demoted[id],           // it has broken links, and leads only what no other broker can lead
+		Demoted:     s.demoted[id],
 		Unreachable: s.links.Unreachable[id], // it does not get the controller's requests
 		Down:        s.links.Down[id],        // it probably serves no client either
 		// Uninterrupted means that the replica cannot have lost records since the ISR was written. Two things must hold. The broker

@@ -13,19 +13,18 @@ import (
 // elector elects leaders: for partitions that have lost theirs, on request, and to restore the balance. Only the controller's
 // event loop uses it.
 //
-// A partition is "restored" if its state comes from a backup, and it has had no leader since. Its ISR is empty, so its election
-// waits until all replicas have reported their logs.
+// The ISR of a restored partition is empty, so its election waits until all replicas have reported their logs.
 type elector struct {
-	*shared              // has the cluster's state (st) and the metrics (counts)
-	writer  *stateWriter // writes the new states to ZooKeeper, and sends them to the brokers
+	*shared
+	writer *stateWriter
 
 	// sizer chooses the batch size for the elections of a rebalance, and for those that clients request. Partitions whose leaders
 	// are gone are not divided into such batches: they get new leaders at once.
 	sizer batchSizer
 	// queries holds the partitions whose live replicas are being asked for their log ends.
 	queries          map[protocol.TopicPartition]bool
-	lastLoggedAbsent string         // the brokers that restored partitions wait for, as the last warning has named them
-	uncleanLines     loglimit.Limit // limits the rate of log lines about unclean elections
+	lastLoggedAbsent string // the brokers that restored partitions wait for, as the last warning has named them
+	uncleanLines     loglimit.Limit
 
 	// rebalanceTimer triggers the next check for leaders that should move back to preferred
 	// replicas. It is nil if auto.leader.rebalance.enable is false.
@@ -51,8 +50,8 @@ func (e *elector) electAll(why election.Kind, partitions []*partition, logEnds p
 	if why == election.LeaderOffline {
 		partitions = e.withoutAwaitingOperator(partitions) // drops the restored partitions that an operator must decide on
 	}
-	var needLogEnds []*partition       // their elections need the replicas' log ends
-	absent := map[*partition][]int32{} // the replicas that restored partitions wait for
+	var needLogEnds []*partition
+	absent := map[*partition][]int32{}
 	outcomes := map[*partition]electionOutcome{}
 	decide := func(p *partition) (zkmeta.PartitionState, bool) {
 		input := e.st.forElection(p)
@@ -93,9 +92,8 @@ func (e *elector) electAll(why election.Kind, partitions []*partition, logEnds p
 	return nil
 }
 
-// electionOutcome says how to report an election after its new state has been written.
 type electionOutcome struct {
-	countsAsUnclean bool // for the metric of unclean elections
+	countsAsUnclean bool
 	needsWarning    bool // for the log: records may have been given up
 }
 

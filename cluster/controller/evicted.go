@@ -7,11 +7,10 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file finds out which brokers are evicted. With fail-over, the brokers probe each other, and can "evict" a broker that
-// is silent for a second: they delete its registration, although its ZooKeeper session goes on. They may be wrong, so an evicted
-// broker stays in the ISRs that would be too small without it (see package election).
+// This file finds out which brokers are evicted. An eviction may be a mistake, so an evicted broker stays in the ISRs that would
+// be too small without it (see package election).
 //
-// Each broker that takes part in fail-over has a "member znode". It outlasts an eviction, and disappears with the session.
+// A broker's member znode outlasts an eviction, and disappears with the session.
 
 // loadEvicted finds the evicted brokers when this broker becomes the controller. It skips those that have registered again.
 func (t *term) loadEvicted() error {
@@ -50,14 +49,13 @@ func (t *term) updateEvicted(failed map[int32]bool, started []zkmeta.LiveBroker)
 			continue
 		}
 		delete(t.st.evicted, id)
-		if !failed[id] { // its eviction began before this call
+		if !failed[id] {
 			ended[id] = true
 		}
 	}
 	return ended, nil
 }
 
-// onEvictedGone removes brokers from the ISRs that have kept them since their eviction.
 func (t *term) onEvictedGone(ids map[int32]bool) error {
 	if len(ids) == 0 {
 		return nil

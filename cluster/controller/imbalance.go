@@ -12,7 +12,7 @@ import (
 //   - Others lead more than the given percentage of the partitions that prefer it.
 //   - It is "returning": an earlier rebalance could give it only some of them, because it was still outside the other ISRs.
 func (s *state) imbalanced(percentage int32) []*partition {
-	elsewhere := map[int32][]*partition{} // by preferred leader
+	elsewhere := map[int32][]*partition{}
 	for p := range s.notPreferred {
 		if p.status != statusDeleting {
 			elsewhere[p.preferred()] = append(elsewhere[p.preferred()], p)
@@ -21,7 +21,7 @@ func (s *state) imbalanced(percentage int32) []*partition {
 	var toReturn []*partition
 	for id, partitions := range elsewhere {
 		b := s.brokers[id]
-		if b == nil { // the broker is not running
+		if b == nil {
 			continue
 		}
 		tooMany := int64(len(partitions))*100 > int64(s.countPreferring(id))*int64(percentage)
@@ -33,7 +33,6 @@ func (s *state) imbalanced(percentage int32) []*partition {
 	return toReturn
 }
 
-// countPreferring counts the partitions that prefer a broker as their leader.
 func (s *state) countPreferring(id int32) (n int) {
 	for p := range s.assigned[id] {
 		if p.status != statusDeleting && p.preferred() == id {
@@ -44,13 +43,13 @@ func (s *state) countPreferring(id int32) (n int) {
 }
 
 // mayReturnLeadership reports whether the preferred replica could lead a partition. It must be online and in sync. Its broker must
-// not be demoted, which means that it gives up leaderships because of broken links to other brokers.
+// not be demoted.
 func (s *state) mayReturnLeadership(p *partition) bool {
 	id := p.preferred()
 	if !s.online(id, p.TopicPartition) || !slices.Contains(p.state.ISR, id) || s.demoted[id] {
 		return false
 	}
-	// The outbox sends the controller's requests to the broker. If they fail, the broker would not learn that it leads.
+	// If the controller's requests to the broker fail, it would not learn that it leads.
 	o := s.brokers[id].outbox
 	return o == nil || !o.failing.Load()
 }
@@ -67,7 +66,6 @@ func (s *state) updateReturning(imbalanced []*partition) {
 	}
 }
 
-// isBehind reports whether a broker is outside the ISR of a partition that prefers it as leader.
 func (s *state) isBehind(id int32) bool {
 	for p := range s.assigned[id] {
 		if p.inUse() && p.preferred() == id && !slices.Contains(p.state.ISR, id) {

@@ -10,32 +10,29 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// The controller does its work in one goroutine, "the loop". Other goroutines and ZooKeeper's watches tell it what has happened
-// through the inbox. In each step, the loop takes all events at once.
-
 // events holds what has happened since the loop's last step. Watches only set flags. The loop then reads the current state from
 // ZooKeeper, and compares it with what it knows. Therefore the number and order of the changes do not matter.
 type events struct {
 	sessionChanged  bool
-	controller      bool                     // /controller was created, deleted or changed
-	brokers         bool                     // registrations in /brokers/ids
-	links           bool                     // there is a new report on which brokers can reach each other; see inbox.links
-	topics          bool                     // the list of topics in /brokers/topics
-	topicData       map[string]bool          // topics whose znodes have changed
-	configs         map[string]bool          // topics whose configurations have changed; "" stands for the defaults
-	deletions       bool                     // the requests in /admin/delete_topics
-	preferred       bool                     // the request in /admin/preferred_replica_election
-	reassignments   bool                     // the request in /admin/reassign_partitions, which old tools write
-	tasks           bool                     // work that is spread over several steps is ready to continue
-	topicsToWrite   []*topic                 // topics whose znodes are now due to be written, to end their finished reassignments
-	logDirs         bool                     // brokers report changes of their log directories
-	isrChanges      bool                     // leaders with an inter-broker protocol before 2.7 have changed ISRs in ZooKeeper
-	responses       []brokerResponse         // the brokers' responses to the controller's requests
-	alterPartitions []*alterPartitionRequest // AlterPartition requests of leaders
-	requests        []*loopRequest           // all other requests
-	logEnds         []partitionLogs          // what replicas have reported about the ends of their logs, for elections
-	retryElections  bool                     // the elections of all leaderless partitions must be repeated
-	rebalance       bool                     // it is time to check whether the preferred replicas lead
+	controller      bool // /controller was created, deleted or changed
+	brokers         bool
+	links           bool // there is a new report on which brokers can reach each other; see inbox.links
+	topics          bool
+	topicData       map[string]bool // topics whose znodes have changed
+	configs         map[string]bool // topics whose configurations have changed; "" stands for the defaults
+	deletions       bool
+	preferred       bool
+	reassignments   bool
+	tasks           bool     // work that is spread over several steps is ready to continue
+	topicsToWrite   []*topic // topics whose znodes are now due to be written, to end their finished reassignments
+	logDirs         bool     // brokers report changes of their log directories
+	isrChanges      bool     // leaders with an inter-broker protocol before 2.7 have changed ISRs in ZooKeeper
+	responses       []brokerResponse
+	alterPartitions []*alterPartitionRequest
+	requests        []*loopRequest
+	logEnds         []partitionLogs // what replicas have reported about the ends of their logs, for elections
+	retryElections  bool
+	rebalance       bool
 }
 
 // sessionScope is the time during which the loop may use one ZooKeeper session. It starts
@@ -54,8 +51,8 @@ type sessionScope struct {
 // Unlike other events, the end of a session does not wait for the loop's next step. The session's callback, onSession, cancels
 // the scope's context before a new session can open. A write that the loop is making at that time therefore fails.
 type inbox struct {
-	root  context.Context                    // parent of all session scopes
-	wake  chan struct{}                      // capacity 1
+	root  context.Context // parent of all session scopes
+	wake  chan struct{}
 	links atomic.Pointer[cluster.LinkReport] // the latest report; it is kept, because a newly elected controller needs it too
 
 	mu     sync.Mutex
@@ -67,7 +64,6 @@ func newInbox(root context.Context) *inbox {
 	return &inbox{root: root, wake: make(chan struct{}, 1)}
 }
 
-// put changes the events under the lock and wakes the loop.
 func (b *inbox) put(change func(e *events)) {
 	b.mu.Lock()
 	change(&b.events)
@@ -80,7 +76,6 @@ func (b *inbox) flag(raise func(e *events)) *session.Watch {
 	return session.NewWatch(func(session.WatchEvent) { b.put(raise) })
 }
 
-// take removes and returns the events. It also returns the current session scope.
 func (b *inbox) take() (events, sessionScope) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -96,7 +91,6 @@ func (b *inbox) hasRequests() bool {
 	return len(b.events.requests) > 0
 }
 
-// waiting returns the number of events that the loop has not taken.
 func (b *inbox) waiting() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -128,7 +122,6 @@ func (b *inbox) beginSession(id session.ID) {
 	async.Signal(b.wake)
 }
 
-// endSession ends the current scope.
 func (b *inbox) endSession() {
 	b.mu.Lock()
 	b.endSessionLocked()
@@ -144,7 +137,6 @@ func (b *inbox) endSessionLocked() {
 	b.scope = sessionScope{}
 }
 
-// onSession handles an event of the ZooKeeper session.
 func (b *inbox) onSession(e session.Event) {
 	switch e.Kind {
 	case session.Connected:

@@ -13,10 +13,8 @@ import (
 //   - state.assigned has, for each broker, the partitions with a replica on it.
 //   - state.notPreferred has the partitions that are not led by their preferred replica.
 
-// partitionSet is a set of partitions.
 type partitionSet map[*partition]struct{}
 
-// setAssignment changes the replicas of a partition, and updates both indexes.
 func (s *state) setAssignment(p *partition, a zkmeta.ReplicaAssignment) {
 	s.removeFromIndexes(p)
 	p.assignment = a
@@ -39,7 +37,6 @@ func (s *state) removeFromIndexes(p *partition) {
 	delete(s.notPreferred, p)
 }
 
-// indexPreferred updates the index notPreferred after a partition's leader or replicas have changed.
 func (s *state) indexPreferred(p *partition) {
 	// A new partition has no state znode in ZooKeeper yet, and so no leader to compare.
 	if p.hasStateZnode && p.state.Leader != p.preferred() {
@@ -64,7 +61,6 @@ func (s *state) hostedBy(brokers ...int32) []*partition {
 	return slices.Compact(hosted)
 }
 
-// topicsInOrder returns all topics, by name.
 func (s *state) topicsInOrder() []*topic {
 	return slices.SortedFunc(maps.Values(s.topics), func(a, b *topic) int { return strings.Compare(a.name, b.name) })
 }

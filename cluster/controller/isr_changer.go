@@ -14,11 +14,11 @@ import (
 
 // isrChanger makes the ISR changes that leaders request with AlterPartition. Only the controller's event loop uses it.
 type isrChanger struct {
-	*shared // has the cluster's state (st), this controller's epoch (claim.Epoch) and the writer to ZooKeeper (fenced)
+	*shared
 	// sizer says how many changes one call of changeISRs is allowed to make, so that the loop does not block for long. It
 	// learns that number from the duration of earlier calls.
 	sizer   batchSizer
-	waiting []*alterPartitionRequest // requests that have no response yet
+	waiting []*alterPartitionRequest
 }
 
 // isrWrites are valid changes that are written together. The three slices are parallel.
@@ -71,7 +71,6 @@ func (x *isrChanger) changeISRs() error {
 	return nil
 }
 
-// checkBrokerEpoch checks that a request comes from a broker's current registration.
 func (x *isrChanger) checkBrokerEpoch(id int32, epoch int64) error {
 	b, live := x.st.brokers[id]
 	if !live {
@@ -85,7 +84,7 @@ func (x *isrChanger) checkBrokerEpoch(id int32, epoch int64) error {
 
 // prepareNextChanges prepares up to limit changes of a request that earlier calls have not handled. It returns their number.
 func (x *isrChanger) prepareNextChanges(w *isrWrites, r *alterPartitionRequest, limit int) int {
-	if r.response.results == nil { // this is the request's first turn
+	if r.response.results == nil {
 		r.response.results = make([]ISRResult, len(r.changes))
 	}
 	n := min(limit, len(r.changes)-r.handled)
@@ -117,7 +116,7 @@ func (x *isrChanger) prepareISRChange(w *isrWrites, sender int32, c *ISRChange, 
 		result.Err = err
 		return
 	}
-	if !needsWrite { // the change has been made already
+	if !needsWrite {
 		result.State = p.state
 		result.PartitionEpoch = p.zkVersion
 		return
@@ -131,7 +130,7 @@ func (x *isrChanger) prepareISRChange(w *isrWrites, sender int32, c *ISRChange, 
 // stored in ZooKeeper.
 func (s *state) find(c *ISRChange) (*partition, error) {
 	topic := s.topics[c.Topic]
-	if c.Topic == "" { // the change has the id instead
+	if c.Topic == "" {
 		topic = s.byID[c.TopicID]
 		if topic == nil {
 			return nil, kerr.UnknownTopicID
@@ -150,7 +149,6 @@ func (x *isrChanger) writeISRs(w *isrWrites) error {
 	entries := make([]zkmeta.PartitionEntry, len(w.partitions))
 	for i, p := range w.partitions {
 		c := w.changes[i]
-		// The method choose computes the partition's state with the proposed ISR.
 		next, _ := x.st.choose(p, election.Event{Kind: election.ISRProposed, ISR: c.ISR, Recovering: c.Recovering})
 		next.ControllerEpoch = x.claim.Epoch
 		entries[i] = zkmeta.PartitionEntry{TopicPartition: p.TopicPartition, State: next, ZkVersion: p.zkVersion}

@@ -14,7 +14,7 @@ import (
 // by that leader. One failure can affect thousands of partitions, so record only counts the removals, and flush logs one line for
 // each broker and reason. isrLog is not safe for concurrent use.
 type isrLog struct {
-	limit   loglimit.Limit // limits the rate of log lines
+	limit   loglimit.Limit
 	removed map[isrRemoval]*removedReplicas
 }
 
@@ -24,13 +24,11 @@ type isrRemoval struct {
 	reason string
 }
 
-// removedReplicas counts the partitions of one log line, and keeps the first as an example.
 type removedReplicas struct {
 	first protocol.TopicPartition
 	count int
 }
 
-// record collects the replicas that are in a partition's current ISR, but not in the ISR of next.
 func (l *isrLog) record(s *state, p *partition, next zkmeta.PartitionState) {
 	if p.status == statusDeleting { // the deletion of a topic shrinks all its ISRs, which is no fault
 		return
@@ -67,7 +65,6 @@ func whyRemoved(s *state, p *partition, next zkmeta.PartitionState, id int32) st
 	return "an unclean election chose another replica"
 }
 
-// flush logs what record has collected.
 func (l *isrLog) flush(logger *slog.Logger) {
 	byBroker := func(a, b isrRemoval) int { return int(a.broker) - int(b.broker) }
 	for _, key := range slices.SortedFunc(maps.Keys(l.removed), byBroker) {

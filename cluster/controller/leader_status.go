@@ -20,7 +20,6 @@ import (
 // Until the leader is confirmed, members whose brokers are not registered stay in the ISR. They may have records that the leader
 // has lost.
 
-// resetLeaderStatus updates the leader status after an election.
 func (s *state) resetLeaderStatus(p *partition) {
 	switch {
 	case p.leaderStatus == election.LeaderConfirmed:
@@ -38,7 +37,7 @@ func (s *state) resetLeaderStatus(p *partition) {
 // the leader has now confirmed that it leads, and offline members can leave the ISR.
 func (s *state) handleLeaderResponse(p *partition, response roleResponse) bool {
 	if p.state.Leader != response.leader || p.state.LeaderEpoch != response.leaderEpoch {
-		return false // the response is outdated
+		return false
 	}
 	switch response.errorCode {
 	case 0, kerr.StaleControllerEpoch.Code: // despite its name, that code means that the broker already leads in this leader epoch
@@ -46,7 +45,7 @@ func (s *state) handleLeaderResponse(p *partition, response roleResponse) bool {
 		p.leaderStatus = election.LeaderConfirmed
 		p.leaderServes = true // unlike the status, this is never inherited from a previous leader
 		if was != election.LeaderConfirmed {
-			s.queueLinkCheck(p) // queues the partition for a repair, if it may depend on a broken network link between brokers
+			s.queueLinkCheck(p)
 		}
 		offline := func(id int32) bool { return s.deadOrDirFailed(id, p.TopicPartition) }
 		return was != election.LeaderConfirmed && slices.ContainsFunc(p.state.ISR, offline)
@@ -57,8 +56,6 @@ func (s *state) handleLeaderResponse(p *partition, response roleResponse) bool {
 	return false
 }
 
-// onLeadersConfirmed removes offline members from the ISRs of partitions whose leader has
-// confirmed.
 func (t *term) onLeadersConfirmed(partitions []*partition) error {
 	if len(partitions) == 0 {
 		return nil

@@ -12,12 +12,11 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// This file acts on broken network links between brokers. Package failover finds those links, and sends the controller a report.
-// The report also proposes brokers to evict, which means to delete their registration. Only the controller knows whether the
-// partitions can do without such a broker. If they cannot, the broker may be demoted instead: it gives up its leaderships.
+// This file acts on broken network links between brokers. Package failover reports those links, and proposes brokers to evict. Only
+// the controller knows whether the partitions can do without such a broker. If they cannot, the broker may be demoted instead.
 // docs/design/failover.md has the rules.
 //
-// All functions except LinksChanged run in the controller's event loop. The field st is what the controller knows about the cluster.
+// All functions except LinksChanged run in the controller's event loop.
 
 // LinksChanged passes the latest report of fail-over to the controller. It returns at once.
 func (c *Controller) LinksChanged(report cluster.LinkReport) {
@@ -43,7 +42,7 @@ func (t *term) readLinks() error {
 	if err != nil {
 		return err
 	}
-	if tried { // the broker's registration may be gone now
+	if tried {
 		if err := t.readBrokers(); err != nil {
 			return err
 		}
@@ -136,7 +135,6 @@ func (r *linkRepairer) repair() error {
 	}
 	partitions := inOrder(r.st.uncheckedLinks)
 	oldLeaders := map[*partition]int32{}
-	// next returns the new state of a partition, or false if it stays as it is.
 	next := func(p *partition) (zkmeta.PartitionState, bool) {
 		if !p.inUse() || !r.st.isCurrent(p) { // it has no state yet, or its topic is being deleted or is gone
 			return p.state, false
@@ -144,7 +142,6 @@ func (r *linkRepairer) repair() error {
 		oldLeaders[p] = p.state.Leader
 		return r.st.choose(p, election.Event{Kind: election.LinksBroken})
 	}
-	// notifyBrokers runs for each partition whose new state was written to ZooKeeper.
 	notifyBrokers := func(b *brokerUpdates, p *partition) {
 		if p.state.Leader != oldLeaders[p] {
 			r.st.resetLeaderStatus(p) // the new leader may have to confirm that it leads

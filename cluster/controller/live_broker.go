@@ -24,7 +24,6 @@ type broker struct {
 	outbox  *outbox // sends requests to the broker; nil if the broker does not have the controller's listener
 }
 
-// liveBrokers returns the registrations, sorted by broker id.
 func (s *state) liveBrokers() []zkmeta.LiveBroker {
 	all := make([]zkmeta.LiveBroker, 0, len(s.brokers))
 	for _, b := range s.brokers {
@@ -34,13 +33,11 @@ func (s *state) liveBrokers() []zkmeta.LiveBroker {
 	return all
 }
 
-// shuttingDown reports whether a broker is live and has asked for a controlled shutdown.
 func (s *state) shuttingDown(id int32) bool {
 	b, live := s.brokers[id]
 	return live && b.shuttingDown
 }
 
-// brokerAvailable reports whether a broker is live and is not shutting down.
 func (s *state) brokerAvailable(id int32) bool {
 	b, live := s.brokers[id]
 	return live && !b.shuttingDown
@@ -69,7 +66,6 @@ func (s *state) online(id int32, tp protocol.TopicPartition) bool {
 	return s.onlineOrShuttingDown(id, tp) && !s.shuttingDown(id)
 }
 
-// onlineReplica returns a function that reports whether a broker's replica of p is online.
 func (s *state) onlineReplica(p *partition) func(int32) bool {
 	return func(id int32) bool { return s.online(id, p.TopicPartition) }
 }

@@ -15,11 +15,9 @@ import (
 
 // An election outside the ISR chooses the most complete log, so the controller first asks the live replicas for their log ends.
 //
-// The loop, the one goroutine that owns the controller's state, must not wait for the responses. For an automatic election,
-// queryLogs runs the query in the background, and the loop later passes the results to electMostComplete. For an election that a
-// client requests, the API handler runs the query itself.
+// The loop must not wait for the responses. For an automatic election, queryLogs runs the query in the background, and the loop
+// later passes the results to electMostComplete. For an election that a client requests, the API handler runs the query itself.
 
-// logEndTimeout bounds the query.
 const logEndTimeout = 2 * time.Second
 
 // logEndBackoff is the pause before an election asks again. A broker that has just started describes its logs only when it has
@@ -85,7 +83,7 @@ func (e *elector) queryLogs(partitions []*partition, isRepeat bool) {
 			async.Sleep(e.ctx, logEndBackoff)
 		}
 		logs := q.run(e.ctx, e.sender)
-		e.inbox.put(func(ev *events) { ev.logEnds = append(ev.logEnds, logs) }) // the loop then calls electMostComplete
+		e.inbox.put(func(ev *events) { ev.logEnds = append(ev.logEnds, logs) })
 	})
 }
 

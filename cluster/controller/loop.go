@@ -14,8 +14,8 @@ import (
 // events and for ZooKeeper, and never for a broker. ZooKeeper's watches and other goroutines record events, mostly flags, in the
 // controller's inbox. The loop wakes up, takes all events and handles them in one step.
 //
-// A "term" is this broker's time as the controller. If anything fails within a term, the term ends and the controller resigns. The
-// next term, on this broker or another, reads the whole state again.
+// If anything fails within a term, the term ends and the controller resigns. The next term, on this broker or another, reads the
+// whole state again.
 type loop struct {
 	c             *Controller
 	cfg           Config
@@ -24,7 +24,7 @@ type loop struct {
 	watch         watches
 	registrations *zkmeta.BrokerList
 	decided       chan struct{} // closed when the first election is over
-	scope         sessionScope  // the current ZooKeeper session, and a context that ends with it
+	scope         sessionScope
 	term          *term         // nil while this broker is not the controller
 	unresigned    *zkmeta.Claim // identifies an ended term whose /controller znode may still exist
 	retry         *time.Timer   // fires when the next election attempt is due; nil if none is planned
@@ -37,14 +37,14 @@ type watches struct {
 }
 
 func newLoop(c *Controller) *loop {
-	box := c.inbox // box.put changes the events and wakes the loop; box.flag returns a watch that calls box.put
+	box := c.inbox
 	brokersChanged := func(e *events) { e.brokers = true }
 	return &loop{
 		c: c, cfg: c.cfg, zk: c.zk, logger: c.cfg.Logger, decided: make(chan struct{}),
 		registrations: c.zk.Brokers.NewList(func() { box.put(brokersChanged) }),
 		watch: watches{
 			controller:    box.flag(func(e *events) { e.controller = true }),
-			members:       box.flag(brokersChanged), // the znodes of the brokers that take part in fail-over
+			members:       box.flag(brokersChanged),
 			topics:        box.flag(func(e *events) { e.topics = true }),
 			deletions:     box.flag(func(e *events) { e.deletions = true }),
 			preferred:     box.flag(func(e *events) { e.preferred = true }),
@@ -93,12 +93,12 @@ func (l *loop) step(e events, current sessionScope) {
 	if l.scope.id == 0 {
 		return // there is no session; the next session will set e.sessionChanged
 	}
-	if e.controller { // the /controller znode may have changed
+	if e.controller {
 		l.tryElection()
 	}
 	if l.term != nil {
 		err := l.term.handle(e)
-		l.c.counts.deletions.Store(int64(len(l.term.st.deletions))) // for the metrics: the topics that are being deleted
+		l.c.counts.deletions.Store(int64(len(l.term.st.deletions)))
 		if err != nil {
 			l.failTerm(err)
 		}
@@ -115,7 +115,6 @@ func (l *loop) changeSession(current sessionScope) {
 	l.scope = current
 }
 
-// becomeController starts a term after this broker has won an election.
 func (l *loop) becomeController(claim zkmeta.Claim) {
 	began := time.Now()
 	t := newTerm(l, claim)
@@ -129,7 +128,6 @@ func (l *loop) becomeController(claim zkmeta.Claim) {
 	l.markDecided()
 }
 
-// failTerm ends the current term after an error.
 func (l *loop) failTerm(err error) {
 	claim := l.term.claim
 	ctx := l.scope.ctx

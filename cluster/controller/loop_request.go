@@ -6,9 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// "The loop" is the one goroutine that owns the controller's state. A term is the time during which this broker is the
-// controller. The struct term has the state of a term, and only the loop uses it. Other goroutines see only an activeTerm, whose
-// context ends with the term. This file lets such goroutines have a request handled in the loop.
+// Goroutines other than the loop see only an activeTerm, whose context ends with the term. This file lets such goroutines have a
+// request handled in the loop.
 
 // loopRequest is an API request that the loop handles.
 type loopRequest struct {
@@ -30,7 +29,7 @@ func runInLoop[A any](ctx context.Context, c *Controller, handle func(t *term) (
 	request := &loopRequest{term: active}
 	request.handle = func(t *term) error {
 		if ctx.Err() != nil {
-			return nil // the caller has given up
+			return nil
 		}
 		response, err := handle(t)
 		if err == nil {
@@ -42,7 +41,6 @@ func runInLoop[A any](ctx context.Context, c *Controller, handle func(t *term) (
 	return awaitResponse(ctx, active, responses)
 }
 
-// awaitResponse waits for the loop's response while the term is active.
 func awaitResponse[A any](ctx context.Context, active *activeTerm, responses <-chan A) (response A, err error) {
 	select {
 	case response = <-responses:
@@ -54,7 +52,6 @@ func awaitResponse[A any](ctx context.Context, active *activeTerm, responses <-c
 	}
 }
 
-// isActive reports whether the term has not ended.
 func (a *activeTerm) isActive() bool { return a.ctx.Err() == nil }
 
 // handleRequests handles requests in order of arrival. It skips requests that were made in

@@ -9,9 +9,9 @@ import (
 
 // This file caches min.insync.replicas for each topic. Elections need the setting for two decisions:
 //
-//   - The ELR (eligible leader replicas) has replicas that left the ISR while it was smaller than the setting. No record is
-//     committed in that time, so they still have all committed records.
-//   - An "evicted" broker, whose registration other brokers have deleted, leaves an ISR only if enough replicas remain.
+//   - The ELR has replicas that left the ISR while it was smaller than the setting. No record is committed in that time, so
+//     they still have all committed records.
+//   - An evicted broker leaves an ISR only if enough replicas remain.
 
 // ConfigChanged must be called after the configuration of a topic has changed, or with "" after the defaults have. It
 // returns at once, and does nothing if this broker is not the controller.
@@ -59,12 +59,11 @@ func (w *stateWriter) checkAllELRs() error { return w.checkELRs(inOrder(w.st.wit
 // lowered. Such a partition commits records again, and the replicas in the ELR will lack them.
 func (w *stateWriter) checkELRs(partitions []*partition) error {
 	next := func(p *partition) (state zkmeta.PartitionState, changed bool) {
-		if !p.inUse() { // it has no state yet, or is being deleted
+		if !p.inUse() {
 			return p.state, false
 		}
 		return w.st.choose(p, election.Event{Kind: election.MinInSyncChanged})
 	}
-	// w.update reads the new setting, writes the changed states, and tells the brokers.
 	return w.update(partitions, next, (*brokerUpdates).announce)
 }
 

@@ -14,8 +14,7 @@ import (
 //
 // Leaders and ISRs do not change, and partitions without a leader are skipped. The error is kerr.NotController, or that of ctx.
 func (c *Controller) RaiseLeaderEpochs(ctx context.Context, epochs map[protocol.TopicPartition]int32) error {
-	// runInLoop runs a function on the goroutine that owns the controller's state. It gets one chunk at a time, so that the
-	// goroutine can hold elections in between.
+	// The loop gets one chunk at a time, so that it can hold elections in between.
 	for chunk := range slices.Chunk(slices.Collect(maps.Keys(epochs)), writeChunk) {
 		_, err := runInLoop(ctx, c, func(t *term) (struct{}, error) {
 			err := t.elector.raiseEpochs(chunk, epochs)
@@ -28,7 +27,6 @@ func (c *Controller) RaiseLeaderEpochs(ctx context.Context, epochs map[protocol.
 	return nil
 }
 
-// raiseEpochs writes the new leader epochs of the named partitions to ZooKeeper, and sends them to the brokers.
 func (e *elector) raiseEpochs(names []protocol.TopicPartition, epochs map[protocol.TopicPartition]int32) error {
 	var partitions []*partition
 	for _, tp := range names {

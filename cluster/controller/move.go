@@ -32,7 +32,7 @@ type move struct {
 func (p *partition) planMove(target []int32) (next zkmeta.ReplicaAssignment, abandoned []int32) {
 	current := p.withoutAbandoned()
 	if target == nil {
-		target = current.Origin() // the replicas before the move
+		target = current.Origin()
 	}
 	if !p.hasStateZnode {
 		return zkmeta.ReplicaAssignment{Replicas: target}, nil
@@ -46,7 +46,6 @@ func (p *partition) planMove(target []int32) (next zkmeta.ReplicaAssignment, aba
 	return next, abandoned
 }
 
-// withoutAbandoned returns p.assignment without the abandoned replicas.
 func (p *partition) withoutAbandoned() zkmeta.ReplicaAssignment {
 	if p.move == nil || len(p.move.abandoned) == 0 {
 		return p.assignment
@@ -54,7 +53,6 @@ func (p *partition) withoutAbandoned() zkmeta.ReplicaAssignment {
 	return withoutLeavers(p.assignment, p.move.abandoned)
 }
 
-// withoutLeavers returns an assignment without the given replicas, which leave the partition.
 func withoutLeavers(a zkmeta.ReplicaAssignment, leavers []int32) zkmeta.ReplicaAssignment {
 	return zkmeta.ReplicaAssignment{
 		Replicas: lists.Without(a.Replicas, leavers),
@@ -120,7 +118,6 @@ func (s *state) queueAllMoves() {
 	}
 }
 
-// removeMove forgets a partition's move, if it has one.
 func (s *state) removeMove(p *partition) {
 	p.move = nil
 	delete(s.moving, p.TopicPartition)
@@ -128,8 +125,8 @@ func (s *state) removeMove(p *partition) {
 }
 
 // isNewOn reports whether a reassignment adds the replica on a broker, and that replica is in neither the ISR nor the ELR. Only then
-// may the broker create the log in any log directory, without suspecting that it has lost records. An eligible leader
-// replica (ELR) has been in sync, so it must not mistake a lost log for a new one.
+// may the broker create the log in any log directory, without suspecting that it has lost records. A member of the ELR has been in
+// sync, so it must not mistake a lost log for a new one.
 func (p *partition) isNewOn(id int32) bool {
 	return slices.Contains(p.assignment.Adding, id) && !slices.Contains(p.state.ISR, id) && !slices.Contains(p.state.ELR, id)
 }

@@ -4,12 +4,11 @@ import (
 	"time"
 )
 
-// This file does the last step of reassignments ("moves"): it stores the new assignments in the topics' znodes. One znode has all
-// partitions of a topic. So the partitions wait together in topic.movesToWrite, while their topic waits in mover.topicsToWrite.
+// This file does the last step of moves: it stores the new assignments in the topics' znodes. One znode has all partitions of a
+// topic. So the partitions wait together in topic.movesToWrite, while their topic waits in mover.topicsToWrite.
 
-// queueZnodeWrite adds a partition whose next step is stepWriteZnode to its topic's movesToWrite.
 func (m *mover) queueZnodeWrite(p *partition) {
-	if len(p.topic.movesToWrite) == 0 { // otherwise the topic is queued already
+	if len(p.topic.movesToWrite) == 0 {
 		p.topic.movesToWrite = map[*partition]bool{}
 		m.queueTopicForWrite(p.topic)
 	}
@@ -34,7 +33,6 @@ func (m *mover) queueTopicForWrite(topic *topic) {
 	m.topicsToWrite = append(m.topicsToWrite, topic)
 }
 
-// queueAfterPause adds the topics whose pause is over to m.topicsToWrite.
 func (m *mover) queueAfterPause(topics []*topic) {
 	for _, topic := range topics {
 		// While the timer ran, the topic may have been deleted, or this broker may have been elected again and reloaded it.
@@ -44,7 +42,6 @@ func (m *mover) queueAfterPause(topics []*topic) {
 	}
 }
 
-// writeZnodes does the step stepWriteZnode for some of the topics in m.topicsToWrite.
 func (m *mover) writeZnodes() error {
 	defer m.signalProgress()
 	topics := m.topicsToWrite[:min(len(m.topicsToWrite), m.writeSizer.size())]

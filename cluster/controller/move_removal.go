@@ -4,15 +4,15 @@ import (
 	"slices"
 )
 
-// This file tracks the replicas that a reassignment ("move") takes away from a partition, until their brokers have deleted them.
-// state.undeleted holds all such replicas. The move itself waits only for the live brokers, which are in move.deletingBrokers.
+// This file tracks the replicas that a move takes away from a partition, until their brokers have deleted them. state.undeleted
+// holds all such replicas. The move itself waits only for the live brokers, which are in move.deletingBrokers.
 
 // removeLeavers removes replicas from the assignment, after they have left the ISR. Live brokers have to delete them
 // now, and the others when they are back. There are two kinds of leavers:
 //
 //   - Original replicas leave when all target replicas are in sync. The move has then reached its target.
-//   - "Abandoned" replicas, which a cancelled or replaced move had added, leave at once. The move may then still have original
-//     replicas to remove, or target replicas that are not in sync.
+//   - Abandoned replicas leave at once. The move may then still have original replicas to remove, or target replicas that are
+//     not in sync.
 func (s *state) removeLeavers(p *partition, leavers []int32) {
 	s.setAssignment(p, withoutLeavers(p.assignment, leavers))
 	reachedTarget := len(p.assignment.Removing) == 0 && p.allInSync(p.assignment.Replicas)

@@ -7,7 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// moveStep is a step in the reassignment ("move") of a partition. The "leavers" are the replicas that the move removes.
+// moveStep is a step of a move.
 type moveStep int
 
 const (
@@ -16,7 +16,7 @@ const (
 	stepAwaitResponse                 // a broker will soon respond
 
 	// A move takes these steps in order.
-	stepAnnounce      // increase the leader epoch, so that the replicas learn the new assignment, and the added ones start to copy
+	stepAnnounce      // increase the leader epoch, so that the replicas learn the new assignment, and the added ones start to fetch
 	stepElect         // elect one of the staying replicas, unless one leads already
 	stepRemoveLeavers // remove the leavers from the ISR and the assignment; their brokers then delete them
 	stepWriteZnode    // write the topic's znode; this ends the move if it has reached its target
@@ -32,7 +32,7 @@ func (s moveStep) String() string {
 func (s *state) nextStep(p *partition) (step moveStep, leavers []int32) {
 	m := p.move
 	switch {
-	case m == nil: // the partition does not move
+	case m == nil:
 		return stepWait, nil
 	case !p.hasStateZnode, p.status == statusDeleting, p.status == statusUnreadable: // there is no state that a step could change
 		return stepWait, nil
@@ -75,8 +75,8 @@ func (s *state) hasSuccessor(p *partition, leavers []int32) bool {
 }
 
 // leaveOrWait is nextStep for a partition whose leader stays. A leader may have lost records, for example in a power failure, and a
-// leaver may have the only copy, even a leaver outside the ISR. The leavers are therefore removed only after the leader has confirmed
-// that it serves the partition.
+// leaver may be the only replica that has them, even a leaver outside the ISR. The leavers are therefore removed only after the
+// leader has confirmed that it serves the partition.
 func (p *partition) leaveOrWait(leavers []int32) (moveStep, []int32) {
 	leaderHasConfirmed := p.leaderServes
 	switch {
@@ -88,7 +88,6 @@ func (p *partition) leaveOrWait(leavers []int32) (moveStep, []int32) {
 	return stepAwaitResponse, nil
 }
 
-// allInSync reports whether all of these replicas are in the partition's ISR.
 func (p *partition) allInSync(replicas []int32) bool {
 	for _, id := range replicas {
 		if !slices.Contains(p.state.ISR, id) {

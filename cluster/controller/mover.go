@@ -9,31 +9,25 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// mover carries out reassignments, which are called "moves" here. Only the controller's event loop uses it. A move has four steps:
-//
-//  1. stepAnnounce tells the replicas the new assignment, so that the added ones start to copy.
-//  2. stepElect elects another leader, if the present one is among the "leavers": the replicas that the move removes.
-//  3. stepRemoveLeavers takes the leavers out of the ISR and the assignment. Their brokers then delete them.
-//  4. stepWriteZnode stores the result in the topic's znode.
+// mover carries out moves. Only the event loop uses it. The constants of moveStep describe the four steps of a move.
 type mover struct {
-	*shared              // has the controller's state (st), and the client that writes to ZooKeeper (fenced)
-	writer  *stateWriter // changes leaders and ISRs in ZooKeeper
-	creator *creator     // elects the first leaders of new partitions
+	*shared
+	writer  *stateWriter
+	creator *creator
 
 	znodeRequests znodeRequests // the moves that tools before Kafka 2.4 have requested in /admin/reassign_partitions
 	topicsToWrite []*topic      // the topics whose moves wait for a write of the topic's znode
 	nextStepDone  chan struct{} // is closed, and replaced, after each step of moves
 
 	// Each sizer limits how many items one call handles, so that the event loop does not block for long.
-	requestSizer batchSizer // for the partitions in requests for reassignments
+	requestSizer batchSizer
 	stepSizer    batchSizer // for the partitions in continueMoves
 	writeSizer   batchSizer // for the topics in writeZnodes
 }
 
-// plannedStep is the next step of one partition's move.
 type plannedStep struct {
 	step    moveStep
-	leavers []int32 // the replicas that are to leave the partition
+	leavers []int32
 }
 
 // continueMoves takes some of the partitions that may be ready for a step, and does the next step of each. The last step of a move
@@ -82,7 +76,6 @@ func (m *mover) completeStep(b *brokerUpdates, p *partition, plan plannedStep) {
 	b.announce(p)
 }
 
-// signalProgress wakes requests that wait for moves.
 func (m *mover) signalProgress() {
 	close(m.nextStepDone)
 	m.nextStepDone = make(chan struct{})
@@ -116,7 +109,7 @@ func (m *mover) endMovesOfDeleted(topics []*topic) error {
 // oldAndNewReplicas returns an assignment with both the old and the new replicas of a move. It is for a partition whose topic is
 // being deleted, because all of them must be deleted.
 func (p *partition) oldAndNewReplicas() zkmeta.ReplicaAssignment {
-	// Between steps 3 and 4, the leavers are gone from p.assignment, but are still in the znode.
+	// Between stepRemoveLeavers and stepWriteZnode, the leavers are gone from p.assignment, but are still in the znode.
 	onlyInZnode := lists.Without(p.inZnode().Replicas, p.assignment.Replicas)
 	return zkmeta.ReplicaAssignment{Replicas: slices.Concat(p.assignment.Replicas, onlyInZnode)}
 }

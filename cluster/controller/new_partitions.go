@@ -12,10 +12,10 @@ import (
 
 // creator gives new partitions their first state. Only the controller's event loop uses it.
 type creator struct {
-	*shared // has the fields st (the cluster's state), fenced (writes to ZooKeeper that fail after a newer election) and claim
+	*shared
 	elector *elector
 
-	sizer batchSizer   // chooses how many partitions one call handles, from the time that earlier calls took
+	sizer batchSizer
 	queue []*partition // the partitions that wait for their first leader, in order
 
 	// deferred holds partitions that already have a leader, but belong to the same topic as queue[0]. Their states are sent
@@ -23,7 +23,6 @@ type creator struct {
 	deferred []*partition
 }
 
-// add queues new partitions.
 func (c *creator) add(partitions []*partition) { c.queue = append(c.queue, partitions...) }
 
 // createPartitionStates writes the initial state of the next new partitions. A partition
@@ -37,9 +36,9 @@ func (c *creator) createPartitionStates() error {
 		return nil
 	}
 	n := min(len(c.queue), c.sizer.size())
-	defer c.sizer.recordStep(n, time.Now()) // measures this call
+	defer c.sizer.recordStep(n, time.Now())
 	partitions := slices.DeleteFunc(c.queue[:n:n], func(p *partition) bool {
-		return !c.st.isCurrent(p) || p.status != statusNew // deleted, or no longer new
+		return !c.st.isCurrent(p) || p.status != statusNew
 	})
 	c.queue = c.queue[n:]
 	created, entries := c.firstStates(partitions)
@@ -48,7 +47,7 @@ func (c *creator) createPartitionStates() error {
 		return err
 	}
 	var b brokerUpdates
-	var offline []*partition // these had a state already, but have no live leader
+	var offline []*partition
 	for i, r := range results {
 		p := created[i]
 		switch {
@@ -69,7 +68,7 @@ func (c *creator) createPartitionStates() error {
 		}
 	}
 	c.deferPartialTopic(&b)
-	b.enqueue(c.st)                                                 // queues the updates for each broker
+	b.enqueue(c.st)
 	return c.elector.electAll(election.LeaderOffline, offline, nil) // nil: the replicas' log end offsets are not known
 }
 
@@ -89,7 +88,6 @@ func (c *creator) firstStates(partitions []*partition) (created []*partition, en
 	return created, entries
 }
 
-// due reports whether createPartitionStates has work to do.
 func (c *creator) due() bool { return len(c.queue)+len(c.deferred) > 0 }
 
 // deferPartialTopic keeps b from sending an UpdateMetadata request with only a part of a topic. If more partitions of a topic
@@ -100,7 +98,7 @@ func (c *creator) deferPartialTopic(b *brokerUpdates) {
 	if len(c.queue) > 0 {
 		nextTopic = c.queue[0].Topic
 	}
-	if len(c.deferred) > 0 && c.deferred[0].Topic != nextTopic { // the deferred topic is complete
+	if len(c.deferred) > 0 && c.deferred[0].Topic != nextTopic {
 		for _, p := range c.deferred {
 			if c.st.isCurrent(p) && p.status != statusDeleting {
 				b.addState(p) // sends the state that p has now, which may have changed since it was deferred
@@ -117,7 +115,6 @@ func (c *creator) deferPartialTopic(b *brokerUpdates) {
 	})
 }
 
-// withoutDeferred removes the partitions whose state waits for the rest of their topic.
 func (c *creator) withoutDeferred(partitions []*partition) []*partition {
 	deferred := c.deferredSet()
 	return slices.DeleteFunc(partitions, func(p *partition) bool { return deferred[p] })

@@ -1,8 +1,6 @@
 package controller
 
-// Brokers notify the controller by creating znodes. The controller reads these, acts on them, and deletes
-// them by their names. A term is the time during which this broker is the controller. Its field st is the controller's state in
-// memory, and fenced makes writes to ZooKeeper that fail once another controller is elected.
+// Brokers notify the controller by creating znodes. The controller reads these, acts on them, and deletes them by their names.
 
 // readLogDirEvents handles notifications of brokers whose replicas have changed state, for example because a log directory has failed.
 // It sends these brokers LeaderAndIsr for all of their replicas. Their responses show which replicas are offline.
@@ -16,7 +14,7 @@ func (t *term) readLogDirEvents() error {
 	}
 	for _, id := range ids {
 		b, live := t.st.brokers[id]
-		if !live || b.outbox == nil { // the outbox is the queue of requests to the broker; without it, none can be sent
+		if !live || b.outbox == nil { // without an outbox, no request can be sent
 			continue
 		}
 		t.logger.Warn("a broker reports a change of its replicas: it has compared logs for an election, "+
@@ -25,7 +23,7 @@ func (t *term) readLogDirEvents() error {
 		for _, p := range t.st.hostedBy(id) {
 			// This is Kafka's IsNew. The replicas were assigned earlier, so the broker must not take a lost log for a new one.
 			const mayCreateLog = false
-			updates.addRoles(p, []int32{id}, mayCreateLog) // a LeaderAndIsr update for this broker alone
+			updates.addRoles(p, []int32{id}, mayCreateLog)
 		}
 		updates.enqueue(t.st)
 	}
@@ -36,9 +34,8 @@ func (t *term) readLogDirEvents() error {
 	return t.deleter.retry(ids)
 }
 
-// readISRChanges handles ISR changes that leaders with an inter-broker protocol before 2.7
-// wrote to ZooKeeper themselves. It reads the new states and sends them to all brokers. The isrChanger is the part of the term
-// that changes ISRs.
+// readISRChanges handles ISR changes that leaders with an inter-broker protocol before 2.7 wrote to ZooKeeper themselves. It
+// reads the new states and sends them to all brokers.
 func (x *isrChanger) readISRChanges() error {
 	tps, names, err := x.zk.Requests.ISRChanges(x.ctx, x.watch.isrChanges)
 	if err != nil {
@@ -51,9 +48,9 @@ func (x *isrChanger) readISRChanges() error {
 	var updates brokerUpdates
 	for _, e := range entries {
 		p, known := x.st.partition(e.TopicPartition)
-		if known && e.Err == nil && p.inUse() { // inUse: the partition has a state, and is not being deleted
+		if known && e.Err == nil && p.inUse() {
 			x.st.setState(p, e.State, e.ZkVersion)
-			updates.addState(p) // an UpdateMetadata update for all brokers
+			updates.addState(p)
 		}
 	}
 	updates.enqueue(x.st)

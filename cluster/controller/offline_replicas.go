@@ -7,8 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file handles replicas that go offline. A term is this broker's time as the controller, and t.st is its picture of the cluster.
-
 // onReplicasOffline handles replicas that went offline because a broker or a log directory failed. affected are their
 // partitions, sorted. It first elects new leaders for the partitions that they led. Then it removes the replicas from all
 // ISRs, except the last member of each.
@@ -19,11 +17,10 @@ func (t *term) onReplicasOffline(affected []*partition, offline func(id int32, t
 	if err := t.removeFromISRs(affected, offline); err != nil {
 		return err
 	}
-	t.deleter.block(offline) // topic deletions must now wait for these replicas
+	t.deleter.block(offline)
 	return nil
 }
 
-// replaceOfflineLeaders elects leaders for the affected partitions whose leader is offline, and for all others without a leader.
 func (t *term) replaceOfflineLeaders(affected []*partition) error {
 	for _, p := range affected {
 		if p.state.Leader != zkmeta.NoLeader && t.st.deadOrDirFailed(p.state.Leader, p.TopicPartition) {
@@ -64,7 +61,6 @@ func (t *term) removeFromISRs(affected []*partition, offline func(id int32, tp p
 	return nil
 }
 
-// shrinkISRs removes offline replicas from the ISRs of partitions, and returns the partitions whose states it has written.
 func (t *term) shrinkISRs(affected []*partition, offline func(id int32, tp protocol.TopicPartition) bool) (map[*partition]bool, error) {
 	next := func(p *partition) (zkmeta.PartitionState, bool) {
 		failed := func(id int32) bool { return offline(id, p.TopicPartition) }

@@ -13,38 +13,35 @@ import (
 // /admin/reassign_partitions. The controller removes partitions from the znode when they have
 // moved, or cannot move, and deletes the znode when none is left.
 //
-// The mover is the part of the controller that carries out reassignments. It keeps this state in its field znodeRequests, and runs
-// in the controller's event loop. readZnodeRequests queues the requests, startZnodeRequests starts them, and writeZnodeRequests
-// removes the finished ones from the znode.
+// readZnodeRequests queues the requests, startZnodeRequests starts them, and writeZnodeRequests removes the finished ones from the
+// znode.
 type znodeRequests struct {
-	targets       map[protocol.TopicPartition][]int32 // content of the znode
-	queue         []Reassignment                      // requests that were read, but not started yet, in order
+	targets       map[protocol.TopicPartition][]int32
+	queue         []Reassignment // requests that were read, but not started yet, in order
 	needsWrite    bool
 	lastWriteZxid int64     // identifies this controller's last write of the znode, which it need not read again
 	pausedUntil   time.Time // the next write waits until then
-	timerIsSet    bool      // a timer will wake the loop at pausedUntil
+	timerIsSet    bool
 }
 
 // requestsPausePerPartition sets the pause after a write of the znode: a second for 10,000 partitions. A small znode has no pause.
 const requestsPausePerPartition = 100 * time.Microsecond
 
-// needsWakeUp reports whether the znode must be written, and no timer will wake the loop for that.
 func (z *znodeRequests) needsWakeUp() bool { return z.needsWrite && !z.timerIsSet }
 
-// readZnodeRequests reads requests of old tools and queues those that are new.
 func (m *mover) readZnodeRequests() error {
 	// The ignored result says whether the znode exists. If it does not, targets is nil.
 	targets, unchanged, _, err := m.zk.Requests.ChangedReassignment(m.ctx, m.znodeRequests.lastWriteZxid, m.watch.reassignments)
 	if _, ok := errors.AsType[*zkmeta.MalformedError](err); ok {
 		m.logger.Error("cannot parse the request for reassignments in /admin/reassign_partitions; deleting it", "err", err)
 		m.znodeRequests = znodeRequests{}
-		_, err := m.fenced.SetReassignment(m.ctx, nil) // m.fenced writes to ZooKeeper only while this broker is the controller
+		_, err := m.fenced.SetReassignment(m.ctx, nil)
 		return err
 	}
 	if err != nil {
 		return err
 	}
-	if unchanged { // the znode has what this controller wrote last
+	if unchanged {
 		return nil
 	}
 	m.znodeRequests.adopt(targets)
@@ -84,7 +81,6 @@ func (z *znodeRequests) removeIfFulfilled(p *partition) {
 	}
 }
 
-// startZnodeRequests starts as many of the queued requests as one step of the event loop may handle.
 func (m *mover) startZnodeRequests() error {
 	queue := m.znodeRequests.queue
 	n := m.nextBatchSize(queue)
@@ -102,7 +98,7 @@ func (m *mover) startZnodeRequests() error {
 			m.logger.Warn("a partition cannot move as an old tool has requested; removing the request",
 				"partition", r.TopicPartition, "replicas", r.Replicas, "err", errs[i])
 			m.znodeRequests.remove(r.TopicPartition)
-		} else if p, known := m.st.partition(r.TopicPartition); known && p.move == nil { // the partition had nothing to move
+		} else if p, known := m.st.partition(r.TopicPartition); known && p.move == nil {
 			m.znodeRequests.removeIfFulfilled(p)
 		}
 	}
@@ -119,7 +115,6 @@ func (m *mover) writeZnodeRequests() error {
 	if wait := time.Until(z.pausedUntil); wait > 0 && len(z.targets) > 0 { // without targets, the znode is deleted at once
 		if !z.timerIsSet {
 			z.timerIsSet = true
-			// An event with tasks set makes the loop continue its unfinished work, such as this write.
 			time.AfterFunc(wait, func() { m.inbox.put(func(e *events) { e.tasks = true }) })
 		}
 		return nil

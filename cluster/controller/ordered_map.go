@@ -132,7 +132,6 @@ func (q *topicQueue[T, V]) delete(topic T, partition int32) {
 	}
 }
 
-// take removes and returns at most n values from the front.
 func (q *topicQueue[T, V]) take(n int) (taken []V) {
 	for len(taken) < n && q.len() > 0 {
 		topic, partitions, _ := q.topics.first()

@@ -27,17 +27,17 @@ type outbox struct {
 	broker  int32
 	header  updatemetadata.Header // with the broker epoch of the registration
 	sender  peer.Sender
-	backoff time.Duration        // the pause after a failed request
-	report  func(brokerResponse) // passes a response to the event loop
+	backoff time.Duration
+	report  func(brokerResponse)
 	logger  *slog.Logger
-	wake    chan struct{} // capacity 1
+	wake    chan struct{}
 	cancel  context.CancelFunc
 	failing atomic.Bool // the last request has had no response
 
 	mu       sync.Mutex
 	updates  pendingUpdates
-	brokers  *brokerSet       // the live brokers, which requests list
-	endpoint cluster.Endpoint // where the receiving broker is reached
+	brokers  *brokerSet
+	endpoint cluster.Endpoint
 }
 
 // start starts the goroutine, in wg. It runs until ctx ends or close is called.
@@ -50,7 +50,6 @@ func (o *outbox) start(ctx context.Context, wg *sync.WaitGroup) {
 // close stops the goroutine without waiting for it.
 func (o *outbox) close() { o.cancel() }
 
-// add changes the pending updates and wakes the goroutine.
 func (o *outbox) add(change func(updates *pendingUpdates)) {
 	o.mu.Lock()
 	change(&o.updates)
@@ -58,23 +57,20 @@ func (o *outbox) add(change func(updates *pendingUpdates)) {
 	async.Signal(o.wake)
 }
 
-// setBrokers adds an update of the live brokers, and sets the endpoint of the receiving broker.
 func (o *outbox) setBrokers(set *brokerSet, endpoint cluster.Endpoint) {
 	o.add(func(updates *pendingUpdates) {
 		o.brokers = set
 		o.endpoint = endpoint
-		updates.brokersChanged = true // the list must be sent
+		updates.brokersChanged = true
 	})
 }
 
-// pendingPartitions returns the number of partition states that are queued for UpdateMetadata requests.
 func (o *outbox) pendingPartitions() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.updates.states.partitions
 }
 
-// run sends one batch of updates after the other, until ctx ends.
 func (o *outbox) run(ctx context.Context) {
 	for {
 		o.mu.Lock()
@@ -82,7 +78,7 @@ func (o *outbox) run(ctx context.Context) {
 		brokers := o.brokers
 		endpoint := o.endpoint
 		o.mu.Unlock()
-		if b.kind == kindNone { // nothing is queued
+		if b.kind == kindNone {
 			if async.Wait(ctx, o.wake) != nil {
 				return
 			}
@@ -123,14 +119,13 @@ func (o *outbox) handleResponse(b updateBatch, resp kmsg.Response, begin time.Ti
 	if r.errorCode != 0 {
 		o.logger.Warn("a broker rejected the controller's request", "broker", o.broker,
 			"request", requestName(b.kind), "err", kerr.ErrorForCode(r.errorCode))
-	} else if tp, code, n := r.failedPartitions(); n > 0 { // tp and code belong to the first of the n partitions
+	} else if tp, code, n := r.failedPartitions(); n > 0 {
 		o.logger.Warn(failureMessage(code), "broker", o.broker,
 			"request", requestName(b.kind), "partitions", n, "first partition", tp.String(), "err", kerr.ErrorForCode(code))
 	}
 	o.report(r)
 }
 
-// failureMessage returns the log message for partitions in which a broker has not done what the controller has requested.
 func failureMessage(code int16) string {
 	if code == kerr.KafkaStorageError.Code {
 		return "a broker reported some replicas as offline: their log directory has failed, " +

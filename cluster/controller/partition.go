@@ -10,14 +10,13 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// partition is what the controller knows about one partition.
 type partition struct {
 	protocol.TopicPartition
 	topic         *topic
 	assignment    zkmeta.ReplicaAssignment
 	status        status
 	state         zkmeta.PartitionState // zero unless hasStateZnode is set
-	zkVersion     int32                 // version of the state's znode
+	zkVersion     int32
 	hasStateZnode bool
 	// leaderStatus says whether the leader can be trusted to have all committed records; see leader_status.go.
 	leaderStatus election.LeaderStatus
@@ -51,7 +50,6 @@ func (p *partition) preferred() int32 {
 	return p.assignment.Replicas[0]
 }
 
-// inUse reports whether the partition has a state, and is not being deleted.
 func (p *partition) inUse() bool { return p.hasStateZnode && p.status != statusDeleting }
 
 // setState records the state that a partition now has in ZooKeeper, and updates its status.
@@ -67,13 +65,13 @@ func (s *state) setState(p *partition, ps zkmeta.PartitionState, zkVersion int32
 	s.dropVoidDepartures(p)
 	p.zkVersion = zkVersion
 	p.hasStateZnode = true
-	s.indexPreferred(p) // updates notPreferred
+	s.indexPreferred(p)
 	if len(ps.ELR) > 0 {
 		s.withELR[p.TopicPartition] = p
 	} else {
 		delete(s.withELR, p.TopicPartition)
 	}
-	s.queueLinkCheck(p) // the new leader or ISR may depend on a broken network link
+	s.queueLinkCheck(p)
 	if first {
 		s.adoptMove(p) // an earlier controller may have left a move unfinished
 	} else if p.move != nil {
@@ -95,7 +93,6 @@ func (s *state) setOffline(p *partition) {
 	s.leaderless[p.TopicPartition] = p
 }
 
-// excludeFromElections sets a status in which the partition gets no leader.
 func (s *state) excludeFromElections(p *partition, why status) {
 	p.status = why
 	s.removeLeaderless(p)
@@ -111,7 +108,6 @@ func (s *state) removeLeaderless(p *partition) {
 	}
 }
 
-// inOrder returns the partitions in a map, sorted by topic and number.
 func inOrder[K comparable](partitions map[K]*partition) []*partition {
 	all := slices.Collect(maps.Values(partitions))
 	sortPartitions(all)

@@ -6,8 +6,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file queues the updates for one broker's replicas. A "role" is a partition's entry in LeaderAndIsr, and a "stop" is its entry in
-// StopReplica. For each partition, only the newest role or stop is sent.
+// This file queues the updates for one broker's replicas. For each partition, only the newest role or stop is sent.
 //
 // A role with mayCreateLog tells the broker that the replica is new. That flag must reach the broker. So a stop that replaces such
 // a role keeps the flag in roleMayCreateLog, and passes it on to the next role.
@@ -107,10 +106,10 @@ func (p *pendingUpdates) mergeOlderStops(stops []entry[protocol.TopicPartition, 
 		switch {
 		case !hasNewerRole:
 			kept = append(kept, e)
-		case e.value.deletesTopic(): // the stop wins
+		case e.value.deletesTopic():
 			p.roles.remove(e.key)
 			kept = append(kept, e)
-		default: // the role wins
+		default:
 			r.mayCreateLog = r.mayCreateLog || e.value.roleMayCreateLog
 			p.roles.put(e.key, r)
 		}

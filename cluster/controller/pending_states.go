@@ -2,18 +2,18 @@ package controller
 
 import "slices"
 
-// pendingStates holds the UpdateMetadata changes that the controller has not sent to one broker yet. A change (stateChange) has new
-// states of some partitions of one topic. All brokers share the changes, so each pendingStates holds only pointers.
+// pendingStates holds the UpdateMetadata changes that the controller has not sent to one broker yet. All brokers share the changes,
+// so each pendingStates holds only pointers.
 //
 // The method add appends changes to s.incoming. The method take moves them into a request, or into a waiting queue if they
 // cannot be sent yet. If the request fails, putBack keeps them for the next one.
 //
-// The changes of a topic are sent in order. If the broker hosts partitions of a change, the change waits until the broker
-// has received their roles, which are their entries in LeaderAndIsr. Otherwise clients would use a leader that does not know
-// that it leads. The changes of other topics may overtake a waiting change.
+// The changes of a topic are sent in order. If the broker hosts partitions of a change, the change waits until the broker has
+// received their roles. Otherwise clients would use a leader that does not know that it leads. The changes of other topics may
+// overtake a waiting change.
 //
-// Changes have ascending numbers. Sometimes the controller sends a "whole state", which has the states of all partitions. It has a
-// number too, and includes all changes up to that number, so those need not be sent any more.
+// Changes have ascending numbers. A whole state has a number too, and includes all changes up to that number, so those need not be
+// sent any more.
 type pendingStates struct {
 	deletions changeQueue      // deletions of topics; they bypass the other queues
 	toResend  changeQueue      // the changes of a request that has failed
@@ -28,13 +28,11 @@ type pendingStates struct {
 	partitions   int   // the number of partitions in all changes except deletions
 }
 
-// waitingTopic says where the waiting changes of a topic are.
 type waitingTopic struct {
 	inWaitingNew bool // otherwise they are in waitingOthers
-	changes      int  // how many there are
+	changes      int
 }
 
-// changeQueue is a queue of changes, oldest first.
 type changeQueue []*stateChange
 
 func (q *changeQueue) pop() *stateChange {
@@ -46,7 +44,6 @@ func (q *changeQueue) pop() *stateChange {
 	return first
 }
 
-// changeBatch collects the changes for one request.
 type changeBatch struct {
 	changes []*stateChange
 	room    int // how many more partitions fit; the first change always fits
@@ -141,7 +138,6 @@ func (s *pendingStates) takeIncoming(b *changeBatch, waitsForRole func(*stateCha
 	}
 }
 
-// wait puts a change behind the waiting ones of its topic.
 func (s *pendingStates) wait(c *stateChange) {
 	w := s.waitingTopics[c.topic]
 	if w.changes == 0 { // the first waiting change chooses the queue; later ones use the same queue, and so stay in order
@@ -178,7 +174,6 @@ func (s *pendingStates) putBack(changes []*stateChange) {
 	}
 }
 
-// putBackDeletions queues deletions again that could not be delivered.
 func (s *pendingStates) putBackDeletions(changes []*stateChange) {
 	s.deletions = slices.Concat(changes, s.deletions)
 }

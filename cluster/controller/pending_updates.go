@@ -6,33 +6,29 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// pendingUpdates holds the updates that one broker has not received from the controller yet. There are three kinds:
+// pendingUpdates holds the roles, stops and changes that one broker has not received from the controller yet. For each replica, only
+// the newest role or stop is kept. The changes are numbered in their order.
 //
-//   - A role is a partition's entry in LeaderAndIsr. It makes the broker's replica a leader or a follower.
-//   - A stop is a partition's entry in StopReplica. For each replica, only the newest role or stop is kept.
-//   - A state change has new partition states of one topic, for UpdateMetadata. The changes are numbered in their order.
-//
-// Whenever a broker has too many pending changes, a "whole state", which has the states of all partitions, replaces them.
-// The memory is therefore bounded by the number of partitions, including those deleted in the meantime.
+// Whenever a broker has too many pending changes, a whole state replaces them. The memory is therefore bounded by the number of
+// partitions, including those deleted in the meantime.
 //
 // The roles are sent before a whole state, which must not direct clients to a leader that does not know its role yet. Only a broker
 // that has just registered gets the whole state first, as it would from Kafka's controller. If it knew only its own topics, its clients
 // would believe that the other topics do not exist, and consumers would stop reading them.
 //
-// update_batch.go takes the updates out as requests. pendingUpdates is not safe for concurrent use; its
-// owner, the broker's outbox, locks it.
+// update_batch.go takes the updates out as requests. pendingUpdates is not safe for concurrent use; the broker's outbox locks it.
 type pendingUpdates struct {
 	broker          int32
 	inParts         bool // the broker accepts a whole state that is divided into several requests
 	batchPartitions int  // limits the number of partitions in a request with states
 
-	brokersChanged     bool // the set of live brokers has changed
+	brokersChanged     bool
 	roles              orderedMap[protocol.TopicPartition, role]
 	newPartitions      orderedMap[protocol.TopicPartition, struct{}] // the keys in roles whose partitions are new; they are sent first
 	stops              orderedMap[protocol.TopicPartition, stop]
-	states             pendingStates // the state changes
-	nextKind           requestKind   // the kind of request whose turn is next; see takeNextKind
-	rolesAndStopsSizer batchSizer    // limits the size of LeaderAndIsr and StopReplica requests, which create or delete logs
+	states             pendingStates
+	nextKind           requestKind // the kind of request whose turn is next; see takeNextKind
+	rolesAndStopsSizer batchSizer  // limits the size of LeaderAndIsr and StopReplica requests, which create or delete logs
 
 	// initialStateQueued is set when the method begin has added the first whole state and the initial roles, which cover everything
 	// that happened before. Until then the broker receives only the list of live brokers.
@@ -49,17 +45,15 @@ type pendingUpdates struct {
 	allRolesDue bool
 }
 
-// begin adds the first updates: the whole state, and the roles of all of the broker's replicas.
 func (p *pendingUpdates) begin(w *wholeState, roles []role) {
 	p.initialStateQueued = true
 	p.initialRoles = roles
 	p.replaceStates(w)
 }
 
-// replaceStates replaces the pending changes by a whole state.
 func (p *pendingUpdates) replaceStates(w *wholeState) {
 	p.wholeTransfer = newTransfer(w, p.inParts, p.batchPartitions)
-	p.states.dropUpTo(w.number) // w includes the changes up to this number
+	p.states.dropUpTo(w.number)
 	p.allRolesDue = true
 }
 

@@ -9,9 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file has the calls that request and list reassignments ("moves"). The controller's state belongs to the goroutine of its event
-// loop. runInLoop runs a function there, and passes it the controller's current term of office.
-
 // Reassignment is a request to move one partition to other replicas (KIP-455).
 type Reassignment struct {
 	protocol.TopicPartition
@@ -86,8 +83,8 @@ func (m *mover) nextBatchSize(requests []Reassignment) int {
 	return n
 }
 
-// awaitMoves returns when each requested move is over, or can only go on after replicas have copied their logs. It also
-// returns if ctx or the term ends.
+// awaitMoves returns when each requested move is over, or can only go on after replicas have caught up. It also returns if ctx
+// or the term ends.
 func (c *Controller) awaitMoves(ctx context.Context, requests []Reassignment) {
 	for {
 		active := c.activeTerm()

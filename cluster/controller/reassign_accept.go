@@ -18,20 +18,20 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// requestSource says how a reassignment ("move") was requested.
+// requestSource says how a move was requested.
 type requestSource int
 
 const (
-	fromAPI   requestSource = iota // with AlterPartitionReassignments
-	fromZnode                      // in /admin/reassign_partitions, by an old tool; such a request may name brokers that are offline
+	fromAPI   requestSource = iota
+	fromZnode               // in /admin/reassign_partitions, by an old tool; such a request may name brokers that are offline
 )
 
 // plannedMove is a valid request that changes an assignment.
 //
-// A request can cancel or replace a running move. The replicas that only that move wanted are then "abandoned". They stay in
-// p.assignment until they have left, but the validation of requests ignores them.
+// A request can cancel or replace a running move. The abandoned replicas then stay in p.assignment until they have left, but
+// the validation of requests ignores them.
 type plannedMove struct {
-	request   int // the request's index
+	request   int
 	p         *partition
 	next      zkmeta.ReplicaAssignment
 	abandoned []int32
@@ -40,7 +40,7 @@ type plannedMove struct {
 // reassign accepts requests, and returns an error or nil for each. It plans the new assignments, rewrites the znode of each topic
 // once, and then starts the moves in memory. It runs in the controller's event loop.
 func (m *mover) reassign(requests []Reassignment, source requestSource) ([]error, error) {
-	defer m.requestSizer.recordStep(len(requests), time.Now()) // measures this batch, to size the next one
+	defer m.requestSizer.recordStep(len(requests), time.Now())
 	rules, err := m.rulesFor(requests)
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ var errNotReassigning = fmt.Errorf("No partition reassignment is in progress.: %
 // Kafka's controller.
 func (m *mover) partitionToMove(r Reassignment, source requestSource, rules *topicrules.Set) (*partition, error) {
 	p, known := m.st.partition(r.TopicPartition)
-	if r.Replicas == nil { // a cancellation
+	if r.Replicas == nil {
 		if !known || !p.withoutAbandoned().Reassigning() {
 			return nil, errNotReassigning
 		}
@@ -177,7 +177,6 @@ func (m *mover) checkTarget(p *partition, target []int32, source requestSource) 
 // listOf returns ids as Kafka's messages show them, with the name of a Scala collection: "Set(1, 2)".
 func listOf(kind string, ids []int32) string { return kind + "(" + text.Join(ids, ", ") + ")" }
 
-// reassignmentError returns the error for a partition whose topic's znode could not be written.
 func reassignmentError(topic string, err error) error {
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):

@@ -31,8 +31,8 @@ func (e *elector) rebalance() error {
 	return nil
 }
 
-// continueRebalance holds the elections for the next batch of e.imbalanced. e.sizer chooses the size of the batch from the time
-// that earlier batches took. Partitions that were deleted or got their preferred leader in the meantime are skipped.
+// continueRebalance holds the elections for the next batch of e.imbalanced. Partitions that were deleted or got their preferred
+// leader in the meantime are skipped.
 func (e *elector) continueRebalance() error {
 	n := min(e.sizer.size(), len(e.imbalanced))
 	defer e.sizer.recordStep(n, time.Now())
@@ -64,7 +64,7 @@ const returnDelay = 3 * time.Second
 // rebalanceSoon brings the next rebalance forward, because a preferred replica may be able to lead again. An
 // operator who has set the interval gets rebalances only at that interval.
 func (e *elector) rebalanceSoon() {
-	e.st.wantsRebalanceSoon = false // this call fulfils that request
+	e.st.wantsRebalanceSoon = false
 	// A rebalance that is due within soonEnough keeps its time. Scheduling it again could even delay it.
 	const soonEnough = 5 * time.Second
 	if !e.cfg.Settings.Broker().Leaders.ImbalanceCheckGiven && time.Until(e.rebalanceAt) > soonEnough {

@@ -8,16 +8,13 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// replicaNews collects what the brokers' responses to LeaderAndIsr say about their replicas.
 type replicaNews struct {
-	failed    map[replicaID]bool // the replicas that went offline
-	affected  []*partition       // the partition of each of those replicas
-	recovered []*partition       // the partitions whose offline replica works again, for example because its disk has space again
-	confirmed []*partition       // the partitions whose leaders have just confirmed that they lead
+	failed    map[replicaID]bool
+	affected  []*partition
+	recovered []*partition // the partitions whose offline replica works again, for example because its disk has space again
+	confirmed []*partition
 }
 
-// handleResponses processes the brokers' responses: replicas that went offline or came
-// back, leaders that confirmed their election, and replicas that were deleted.
 func (t *term) handleResponses(responses []brokerResponse) error {
 	news := replicaNews{failed: map[replicaID]bool{}}
 	for _, r := range responses {
@@ -37,10 +34,9 @@ func (t *term) handleResponses(responses []brokerResponse) error {
 	if err := t.actOnReplicaNews(news); err != nil {
 		return err
 	}
-	return t.deleter.resume() // goes on with the deletion of topics
+	return t.deleter.resume()
 }
 
-// recordRoleResponse records a broker's response to one partition of a LeaderAndIsr request, in t.st and in news.
 func (t *term) recordRoleResponse(news *replicaNews, b *broker, result roleResponse) {
 	tp := result.key()
 	p, known := t.st.partition(tp)
@@ -69,9 +65,8 @@ func (t *term) recordRoleResponse(news *replicaNews, b *broker, result roleRespo
 	}
 }
 
-// actOnReplicaNews changes the leaders and ISRs that the news concern.
 func (t *term) actOnReplicaNews(news replicaNews) error {
-	if err := t.onLeadersConfirmed(news.confirmed); err != nil { // offline replicas can now leave the ISRs of these partitions
+	if err := t.onLeadersConfirmed(news.confirmed); err != nil {
 		return err
 	}
 	if len(news.failed) > 0 {

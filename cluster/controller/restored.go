@@ -14,7 +14,7 @@ import (
 )
 
 // The command "gracchus restore" rebuilds the metadata in ZooKeeper. Afterwards nobody knows which replicas of a partition have
-// all committed records. The command marks this with an empty ISR, which no broker ever writes. The election for such a "restored"
+// all committed records. The command marks this with an empty ISR, which no broker ever writes. The election for such a restored
 // partition waits until all replicas have reported their logs (see package election). This file repeats such elections, and
 // consults the RestoreGuard, which can hold them back.
 
@@ -32,7 +32,6 @@ type RestoreGuard interface {
 	Forget(ctx context.Context, topics []string) error
 }
 
-// forgetRestored lets the RestoreGuard (cfg.Restore, which may be nil) forget the topics whose replicas are all deleted.
 func (x *deleter) forgetRestored(done []*deletion) error {
 	if x.cfg.Restore == nil || len(done) == 0 {
 		return nil
@@ -44,7 +43,6 @@ func (x *deleter) forgetRestored(done []*deletion) error {
 	return x.cfg.Restore.Forget(x.ctx, names)
 }
 
-// isRestored reports whether the partition has been restored and had no leader since.
 func (p *partition) isRestored() bool {
 	return p.hasStateZnode && replicastatus.IsRestored(p.state.ISR)
 }
@@ -63,7 +61,7 @@ func (e *elector) withoutAwaitingOperator(partitions []*partition) []*partition 
 // them are online, they have only failed to respond, and the election is repeated soon. Otherwise awaitReplicas logs the offline
 // brokers; the election is repeated when one of them registers.
 func (e *elector) awaitReplicas(absent map[*partition][]int32) {
-	blockedPartitions := 0 // they wait for an offline replica
+	blockedPartitions := 0
 	offlineBrokers := map[int32]bool{}
 	askAgain := false
 	for p, ids := range absent {
@@ -93,7 +91,6 @@ func (e *elector) awaitReplicas(absent map[*partition][]int32) {
 // starting.
 const restoredRetryDelay = 250 * time.Millisecond
 
-// electRestoredLater repeats the elections that lacked responses.
 func (e *elector) electRestoredLater() {
 	e.wg.Go(func() {
 		if async.Sleep(e.ctx, restoredRetryDelay) == nil {

@@ -8,21 +8,18 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// This file has the two updates that the controller queues for a replica: a role (its entry in a LeaderAndIsr request) and
-// a stop (its entry in a StopReplica request). If a second update of the same kind arrives before the broker has received the
-// first, the two are merged.
+// If a second role or stop for a replica arrives before the broker has received the first, the two are merged.
 
 // sharedRole is the part of a role that is equal for all replicas of a partition. It is immutable, and their roles share it.
 type sharedRole struct {
 	topic               *topic
 	partition           int32
 	leader, leaderEpoch int32
-	recovering          bool   // the leader is still recovering from an unclean election
+	recovering          bool
 	encoded             []byte // the partition's entry in wire format, up to but without the field IsNew
 	tags                []byte // the entry's tagged fields in wire format, or nil if it has none
 }
 
-// newSharedRole encodes the current state of a partition.
 func newSharedRole(p *partition) *sharedRole {
 	const (
 		fixedBytes = 5*4 + 4 // five int32 fields, and usually one byte for the length of each of the four lists
@@ -62,7 +59,6 @@ func (u *sharedRole) key() protocol.TopicPartition {
 	return protocol.TopicPartition{Topic: u.topic.name, Partition: u.partition}
 }
 
-// role is one partition in a LeaderAndIsr request.
 type role struct {
 	*sharedRole
 	// A broker must learn that it leads before it tells clients so. The changes that are queued for UpdateMetadata have sequence
@@ -74,7 +70,6 @@ type role struct {
 // roleBytes is the size of a role without sharedRole.encoded and tags: one byte for each of the three fields that append adds.
 const roleBytes = 3
 
-// append appends the role to b, in wire format.
 func (r role) append(b []byte) []byte {
 	b = append(b, r.encoded...)
 	b = wire.AppendBool(b, r.mayCreateLog)
@@ -100,7 +95,6 @@ func newerRole(older, newer role) role {
 // Brokers accept it in any leader epoch, as with Kafka's EpochDuringDelete.
 const deletionEpoch = -2
 
-// stop is one partition in a StopReplica request.
 type stop struct {
 	leaderEpoch int32
 	remove      bool // also delete the replica's log

@@ -13,13 +13,13 @@ import (
 // state is what the controller knows about the cluster, like Kafka's ControllerContext. It belongs to the goroutine of the
 // controller's event loop. Its methods do no I/O and do not read the clock.
 type state struct {
-	brokers      map[int32]*broker // the live ones
+	brokers      map[int32]*broker
 	admissions   zkmeta.Admissions
 	topics       map[string]*topic
 	byID         map[protocol.TopicID]*topic
-	partitions   int                  // the number of partitions in all topics
-	deletions    map[string]*deletion // by topic
-	updateNumber int64                // numbers the state changes that are sent to brokers
+	partitions   int // the number of partitions in all topics
+	deletions    map[string]*deletion
+	updateNumber int64 // numbers the state changes that are sent to brokers
 	// wantsRebalanceSoon is set when a preferred replica returns to its ISR, so that it soon gets its leadership back.
 	wantsRebalanceSoon bool
 
@@ -28,7 +28,6 @@ type state struct {
 	networkFaults
 }
 
-// partitionIndexes save the controller from scanning all partitions.
 type partitionIndexes struct {
 	assigned     map[int32]partitionSet                 // the partitions with a replica on a broker, by broker id, live or not
 	notPreferred partitionSet                           // those that have a state, and are not led by their preferred replica
@@ -36,7 +35,7 @@ type partitionIndexes struct {
 	withELR      map[protocol.TopicPartition]*partition // those that have eligible leader replicas (KIP-966)
 }
 
-// runningMoves is the state of the reassignments. A "move" is the reassignment of one partition.
+// runningMoves is the state of the reassignments.
 type runningMoves struct {
 	moving map[protocol.TopicPartition]*partition
 	// dueMoves holds the moving partitions whose next step may be possible. They are taken topic by topic, so that one write of
@@ -46,10 +45,9 @@ type runningMoves struct {
 	undeleted map[string]map[replicaID]bool
 }
 
-// networkFaults is what the controller knows about brokers that cannot reach each other.
 type networkFaults struct {
-	links   cluster.LinkReport   // the latest report on broken links, from package failover
-	demoted map[int32]bool       // the brokers that give up their leaderships because of that report
+	links   cluster.LinkReport
+	demoted map[int32]bool
 	evicted map[int32]session.ID // the brokers that have lost their registration, but not their ZooKeeper session
 	// uncheckedLinks holds the partitions that may depend on a broken link. The loop checks them after it has handled its events.
 	uncheckedLinks map[protocol.TopicPartition]*partition
@@ -88,13 +86,13 @@ type topic struct {
 	// The version is valid only while the znode has the same assignments as the partitions here. Otherwise Mzxid is 0.
 	znode          zkmeta.TopicEntry
 	movesToWrite   map[*partition]bool // the partitions whose moves wait for a write of the znode
-	movesWrittenAt time.Time           // the time of the last such write
+	movesWrittenAt time.Time
 	// ownWrite means that this controller has written the znode, and has not read it since. If the znode's watch fires while
 	// ownWrite is set, there is probably nothing new to read.
 	ownWrite bool
 	// minInSync is min.insync.replicas, or 0 if the configuration is invalid. It is read before the first change of an ISR.
 	minInSync    int
-	hasMinInSync bool // minInSync has been read
+	hasMinInSync bool
 }
 
 // addPartitions adds the partitions of an assignment that are not known yet. It returns
@@ -122,7 +120,6 @@ func (s *state) addPartitions(name string, a zkmeta.TopicAssignment) []*partitio
 	return added
 }
 
-// removeTopic forgets a topic, and the progress of its deletion.
 func (s *state) removeTopic(name string) {
 	t, known := s.topics[name]
 	if !known {

@@ -9,12 +9,12 @@ import (
 )
 
 // stateChange has new states of partitions of one topic, for UpdateMetadata requests. The controller encodes them once. A change
-// is immutable, so the outboxes (the queues of requests, one for each broker) all share it. It is never divided between requests:
-// a broker that knows only some partitions of a new topic would tell clients that the others do not exist.
+// is immutable, so all outboxes share it. It is never divided between requests: a broker that knows only some partitions of a new
+// topic would tell clients that the others do not exist.
 type stateChange struct {
 	number     int64 // a sequence number from state.updateNumber; a later change has a higher one
 	topic      *topic
-	partitions updatemetadata.Partitions // the encoded states
+	partitions updatemetadata.Partitions
 	// replicas are the replicas of these partitions. An outbox uses them to send a broker its LeaderAndIsr before this change.
 	replicas []hostedPartition
 	// hasNewPartition is set if a partition has leader epoch 0, as new partitions do. Such a change does not queue behind the waiting changes
@@ -22,7 +22,6 @@ type stateChange struct {
 	hasNewPartition bool
 }
 
-// hostedPartition names one replica within a topic.
 type hostedPartition struct{ broker, partition int32 }
 
 // changesOf encodes the current states of partitions, in one change for each topic. The changes of topics that are being
@@ -64,7 +63,6 @@ func (c *stateChange) add(p cluster.Partition, deleting bool) {
 	}
 }
 
-// describe returns the current state of a partition in the form that brokers receive.
 func (s *state) describe(p *partition) cluster.Partition {
 	offline := func(id int32) bool { return !s.online(id, p.TopicPartition) }
 	described := cluster.Partition{

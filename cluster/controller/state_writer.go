@@ -10,8 +10,8 @@ import (
 
 // stateWriter writes the leaders and ISRs on which the controller has decided. Only the controller's event loop uses it.
 type stateWriter struct {
-	*shared        // has the cluster's state (st), this controller's epoch (claim.Epoch) and the writer to ZooKeeper (fenced)
-	isrLog  isrLog // logs the changes
+	*shared
+	isrLog isrLog
 }
 
 // nextStateFunc computes a partition's new state from the known one. It returns false if there is nothing to write.
@@ -70,7 +70,6 @@ func (w *stateWriter) writeOnce(partitions []*partition, next nextStateFunc, don
 	return conflicts, nil
 }
 
-// newStates returns the partitions that get a new state, and the entry to write for each of them.
 func (w *stateWriter) newStates(partitions []*partition, next nextStateFunc) (changing []*partition, entries []zkmeta.PartitionEntry) {
 	for _, p := range partitions {
 		if p.state.ControllerEpoch > w.claim.Epoch {

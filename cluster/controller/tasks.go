@@ -2,13 +2,11 @@ package controller
 
 import "time"
 
-// The controller runs on one goroutine, the "loop". In each "step", the loop handles the events in its inbox, and then may do
-// one part of a long task.
+// In each "step", the loop handles the events in its inbox, and then may do one part of a long task.
 
-// task is a long task, which is done in parts.
 type task struct {
-	due    func() bool  // reports whether there is work
-	doPart func() error // does the next part
+	due    func() bool
+	doPart func() error
 }
 
 // scheduler interleaves long tasks, such as moving ten thousand partitions, with each other and with the loop's other work.
@@ -25,7 +23,7 @@ type scheduler struct {
 	znodeRequests *znodeRequests // the reassignments that old tools have requested in /admin/reassign_partitions
 	tasks         []task         // they run round-robin
 
-	nextTask         int  // an index into tasks
+	nextTask         int
 	postponed        bool // the last step left no time for long tasks
 	creatorWentFirst bool // the creator has used its priority in the last step, so the tasks come first in the next one
 	pausedUntil      time.Time

@@ -18,22 +18,21 @@ import (
 // go. Its parts (writer, elector and so on) do the rest. Each part has its own state, and has
 // fields for the other parts that it uses. No part refers to the term.
 //
-// The term and all parts belong to one goroutine, the "loop". Their methods return an error only if the term must end. Events reach
-// the loop through its inbox. Requests to brokers leave through outboxes, one for each broker, which have goroutines of their own.
+// The term and all parts belong to the loop. Their methods return an error only if the term must end.
 type term struct {
 	*shared
 	cancel context.CancelFunc
-	active *atomic.Pointer[activeTerm] // what other goroutines can read of this term
+	active *atomic.Pointer[activeTerm]
 
-	writer   stateWriter  // changes partition states in ZooKeeper
-	elector  elector      // elects leaders
-	creator  creator      // gives new partitions their first state
-	isrs     isrChanger   // makes the ISR changes that leaders request
-	mover    mover        // moves partitions to other replicas
-	topics   topicReader  // follows the znodes of topics
-	deleter  deleter      // deletes topics
-	repairer linkRepairer // changes leaders and ISRs that depend on a broken network link between brokers
-	tasks    scheduler    // interleaves the long tasks of these parts
+	writer   stateWriter
+	elector  elector
+	creator  creator
+	isrs     isrChanger
+	mover    mover
+	topics   topicReader
+	deleter  deleter
+	repairer linkRepairer
+	tasks    scheduler
 }
 
 // shared is what all parts of a term use. The fields are set once.
@@ -48,10 +47,10 @@ type shared struct {
 	watch         watches
 	registrations *zkmeta.BrokerList
 
-	claim  zkmeta.Claim   // identifies the election that began this term: the controller epoch and the session
+	claim  zkmeta.Claim
 	zk     *zkmeta.Client // bound to the claim's session
 	rules  *dynconfig.TopicRules
-	fenced *zkmeta.Fenced // its writes fail after the next election
+	fenced *zkmeta.Fenced
 	ctx    context.Context
 	wg     sync.WaitGroup // the outboxes' goroutines and the log end queries
 }
@@ -87,20 +86,18 @@ func newTerm(l *loop, claim zkmeta.Claim) *term {
 		requests: s.zk.Topics.NewDeletionRequestList(), due: map[*deletion]bool{},
 	}
 	t.repairer = linkRepairer{shared: s, writer: &t.writer}
-	// The long tasks are done in small portions. A task's function due reports whether it has work, and doPart does one portion.
 	// "Znode requests" are the reassignments that tools before Kafka 2.4 write to ZooKeeper.
 	t.tasks = scheduler{inbox: s.inbox, creator: &t.creator, znodeRequests: &t.mover.znodeRequests, tasks: []task{
 		{due: func() bool { return len(t.isrs.waiting) > 0 }, doPart: t.isrs.changeISRs},
 		{due: func() bool { return len(t.mover.znodeRequests.queue) > 0 }, doPart: t.mover.startZnodeRequests},
 		{due: func() bool { return s.st.dueMoves.len() > 0 }, doPart: t.mover.continueMoves},
-		{due: func() bool { return len(t.mover.topicsToWrite) > 0 }, doPart: t.mover.writeZnodes}, // stores assignments in the topics' znodes
+		{due: func() bool { return len(t.mover.topicsToWrite) > 0 }, doPart: t.mover.writeZnodes},
 		{due: func() bool { return len(t.elector.imbalanced) > 0 }, doPart: t.elector.continueRebalance},
 		{due: func() bool { return t.topics.unwatched.len() > 0 }, doPart: t.topics.watchNext},
 	}}
 	return t
 }
 
-// end stops the term's goroutines and waits for them.
 func (t *term) end() {
 	if t.elector.rebalanceTimer != nil {
 		t.elector.rebalanceTimer.Stop()
@@ -130,14 +127,13 @@ func (t *term) handle(e events) error {
 		{e.isrChanges, t.isrs.readISRChanges},
 		{len(e.responses) > 0, func() error { return t.handleResponses(e.responses) }},
 		{len(e.requests) > 0, func() error { return t.handleRequests(e.requests) }},
-		{e.retryElections, t.electLeaderless}, // for example, a topic now allows unclean elections
+		{e.retryElections, t.electLeaderless},
 		{len(e.logEnds) > 0, func() error { return t.elector.electMostComplete(e.logEnds) }},
 		{e.rebalance, t.elector.rebalance},
 		{len(e.topicsToWrite) > 0, func() error { t.mover.queueAfterPause(e.topicsToWrite); return nil }},
-		// These last steps always run.
-		{true, func() error { return t.tasks.doNextPart(begin) }}, // goes on with the long tasks
+		{true, func() error { return t.tasks.doNextPart(begin) }},
 		{true, t.repairer.repair},
-		{true, t.replaceBacklogs}, // bounds the updates that wait for slow brokers
+		{true, t.replaceBacklogs},
 	}
 	for _, step := range steps {
 		if step.due {
@@ -152,10 +148,9 @@ func (t *term) handle(e events) error {
 		t.elector.rebalanceSoon()
 	}
 	t.tasks.schedule()
-	return t.mover.writeZnodeRequests() // removes finished reassignments from the znode of old tools
+	return t.mover.writeZnodeRequests()
 }
 
-// publish updates what other goroutines can read of this term.
 func (t *term) publish() {
 	epochs := make(map[int32]int64, len(t.st.brokers))
 	for id, b := range t.st.brokers {

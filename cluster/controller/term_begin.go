@@ -7,22 +7,19 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file begins this broker's term as the controller. t.st is its picture of the cluster. Each live broker gets an outbox, which
-// queues and sends the controller's requests to it.
-
 // begin reads the cluster's state and starts the term, in the same order as Kafka's controller.
 func (t *term) begin() error {
 	steps := []func() error{
 		t.setUpFeatures,
-		t.dropNotifications, // the notifications for earlier controllers are useless, because t.load reads everything
+		t.dropNotifications,
 		t.load,
-		t.loadEvicted,          // finds the brokers that have lost their registration, but not their session
+		t.loadEvicted,
 		t.deleter.readRequests, // comes before the elections, so that deleted topics get no leaders
 		t.startOutboxes,
-		t.elector.renewEpochs, // raises the epochs of leaders that restarted while there was no controller
+		t.elector.renewEpochs,
 		t.startReplicas,
-		t.readLinks,           // acts on broken links between brokers
-		t.writer.checkAllELRs, // min.insync.replicas may have changed, which can invalidate eligible leader replicas
+		t.readLinks,
+		t.writer.checkAllELRs,
 		t.mover.readZnodeRequests,
 		t.deleter.resume,
 		t.elector.electPreferredFromZnode,
@@ -41,7 +38,7 @@ func (t *term) begin() error {
 // features, it stays as it is. The controller adds none, because a Kafka broker that does not know one of them would stop.
 func (t *term) setUpFeatures() error {
 	const currentFormat = 2
-	f, _, exists, err := t.zk.Cluster.Feature(t.ctx, nil) // nil sets no watch
+	f, _, exists, err := t.zk.Cluster.Feature(t.ctx, nil)
 	var malformed *zkmeta.MalformedError
 	switch {
 	case errors.As(err, &malformed):
@@ -62,7 +59,7 @@ func (t *term) setUpFeatures() error {
 // startOutboxes starts the outbox of each broker, with the live brokers as its first update. updateLiveBrokers also calls
 // publish, so other goroutines see the term from then on.
 func (t *term) startOutboxes() error {
-	const justRegistered = false // these brokers registered before the term began
+	const justRegistered = false
 	for _, b := range t.st.brokers {
 		t.startOutbox(b, justRegistered)
 	}
@@ -94,8 +91,7 @@ func (t *term) startReplicas() error {
 	return nil
 }
 
-// informAll gives all brokers the first updates of the term: the LeaderAndIsr entries ("roles") of their own replicas, and the
-// "whole state", which is UpdateMetadata for all partitions.
+// informAll gives all brokers the first updates of the term: their roles, and the whole state.
 func (t *term) informAll() {
 	const mayCreateLog = false // the partitions exist already, so their replicas should have logs
 	var first brokerUpdates
@@ -106,7 +102,7 @@ func (t *term) informAll() {
 			}
 		}
 	}
-	var partitionsToOmit map[*partition]bool // none
+	var partitionsToOmit map[*partition]bool
 	whole := t.encodeWholeState(partitionsToOmit, t.isProbablyOutdatedOnBrokers)
 	for id, b := range t.st.brokers {
 		b.editOutbox(func(updates *pendingUpdates) { updates.begin(whole, first.roles[id]) })

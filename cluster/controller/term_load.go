@@ -10,9 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file reads the cluster's state from ZooKeeper into t.st, at the beginning of this broker's term as the controller.
-
-// load reads brokers, topics and partition states, and arms the watches.
 func (t *term) load() error {
 	live, err := t.listBrokers()
 	if err != nil {
@@ -51,7 +48,6 @@ const (
 	statesPerRead = 20_000
 )
 
-// loadStates reads the states of partitions that were just added.
 func (t *term) loadStates(added []*partition) error {
 	tps := make([]protocol.TopicPartition, len(added))
 	for i, p := range added {
@@ -67,7 +63,7 @@ func (t *term) loadStates(added []*partition) error {
 			t.st.setState(added[i], e.State, e.ZkVersion)
 			added[i].leaderStatus = election.LeaderUnconfirmed // until the leader has responded to this controller
 			added[i].mzxid = e.Mzxid
-		case errors.Is(e.Err, kerr.UnknownTopicOrPartition): // the partition is new
+		case errors.Is(e.Err, kerr.UnknownTopicOrPartition):
 		default:
 			t.logger.Error("cannot parse a partition's state in ZooKeeper; this controller ignores the partition",
 				"partition", e.TopicPartition, "err", e.Err)

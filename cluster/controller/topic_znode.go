@@ -10,10 +10,9 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file writes the assignments of reassignments ("moves") to the topics' znodes. topic.znode caches the version of a znode, so
-// that a write needs no read first. Its Mzxid is the ZooKeeper transaction that has changed the znode last, or 0 if nothing is cached.
+// This file writes the assignments of moves to the topics' znodes. topic.znode caches the version of a znode, so that a write needs no
+// read first. Its Mzxid is the ZooKeeper transaction that has changed the znode last, or 0 if nothing is cached.
 
-// newAssignments holds assignments that are to be written, by topic and partition number.
 type newAssignments map[*topic]map[int32]zkmeta.ReplicaAssignment
 
 func (n newAssignments) add(p *partition, a zkmeta.ReplicaAssignment) {

@@ -17,7 +17,7 @@ import (
 // controller's event loop uses a topicReader.
 type topicReader struct {
 	*shared
-	creator *creator // gives new partitions their first state
+	creator *creator
 
 	list *zkmeta.TopicList
 	// unreadable holds the topics whose znode cannot be parsed. They are ignored, and
@@ -26,7 +26,7 @@ type topicReader struct {
 	// unwatched holds topics whose znodes lack a watch. Reading them is not urgent, because they have probably not changed. Between
 	// other events, the loop calls watchNext, which reads a batch of these znodes to set their watches.
 	unwatched orderedMap[string, struct{}]
-	batchSize batchSizer // adapts the size of these batches to the time that they take
+	batchSize batchSizer
 }
 
 // readTopics compares the list of topics with the known topics. It reads only the znodes of
@@ -69,7 +69,7 @@ func (r *topicReader) loadTopics(names []string, watchLater bool) (added []*part
 	for _, name := range names {
 		r.unwatched.put(name, struct{}{})
 	}
-	return r.addTopics(names, nil) // sets no watches
+	return r.addTopics(names, nil)
 }
 
 // addTopics reads the assignments of topics and adds their partitions. Topics from before
@@ -81,7 +81,7 @@ func (r *topicReader) addTopics(names []string, w *session.Watch) (added []*part
 	}
 	for _, e := range entries {
 		if errors.Is(e.Err, kerr.UnknownTopicOrPartition) {
-			continue // deleted since the list was read
+			continue
 		}
 		if e.Err != nil {
 			r.logger.Error("cannot read a topic's znode; ignoring the topic until the znode changes", "topic", e.Name, "err", e.Err)
@@ -127,7 +127,6 @@ func (r *topicReader) readAssignmentsUnlessOwnWrite(changed map[string]bool) err
 	return r.readAssignments(changed)
 }
 
-// watchNext reads some of the topics that have no watch.
 func (r *topicReader) watchNext() error {
 	next := r.unwatched.take(r.batchSize.size())
 	begin := time.Now()
@@ -162,8 +161,8 @@ func (r *topicReader) readAssignments(changed map[string]bool) error {
 		known := r.st.topics[e.Name]
 		var partitions []*partition
 		switch {
-		case e.Unchanged: // this controller has already read or written this version
-		case errors.Is(e.Err, kerr.UnknownTopicOrPartition): // readTopics handles the deletion
+		case e.Unchanged:
+		case errors.Is(e.Err, kerr.UnknownTopicOrPartition):
 		case e.Err != nil:
 			r.logger.Error("cannot read a topic's changed znode; keeping the last known assignment", "topic", e.Name, "err", e.Err)
 		case known == nil: // for example, the znode was unreadable and has been repaired
@@ -174,7 +173,7 @@ func (r *topicReader) readAssignments(changed map[string]bool) error {
 				"topic", e.Name, "id", e.ID, "previous id", known.id)
 			r.st.removeTopic(e.Name)
 			partitions, err = r.addTopics([]string{e.Name}, r.watch.topicData)
-		case r.st.deletions[e.Name] != nil: // the topic is being deleted
+		case r.st.deletions[e.Name] != nil:
 			err = r.revertExpansion(known, e.TopicAssignment)
 		default:
 			// The topic may have new partitions. If a tool from before Kafka 2.8 has dropped the id from the znode, restore it.

@@ -22,8 +22,8 @@ import (
 type transfer struct {
 	state           *wholeState
 	batchPartitions int
-	step            updatemetadata.Step     // the current step; the method next sends the final StepPart as StepLast
-	left            []updatemetadata.Topics // what remains to be sent in this step
+	step            updatemetadata.Step // the current step; the method next sends the final StepPart as StepLast
+	left            []updatemetadata.Topics
 }
 
 // newTransfer begins a transfer. inParts says whether the broker accepts the state in several requests, which Kafka's
@@ -51,7 +51,6 @@ func (t *transfer) next() updatemetadata.Encoded {
 	case updatemetadata.StepCompare:
 		return updatemetadata.Encoded{Step: t.step, Checksums: t.state.checksums}
 	}
-	// Take elements of left until the request is full.
 	n, partitions := 0, 0
 	for n < len(t.left) && partitions < t.batchPartitions {
 		partitions += t.left[n].Partitions

@@ -10,23 +10,23 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// An unclean election makes a replica outside the ISR the leader, and gives up the records that this replica lacks. This file
-// decides which topics allow that. Two things count: the topic's unclean.leader.election.enable, and the RestoreGuard
-// (Config.Restore). After a restore from a backup, the guard forbids unclean elections for topics whose setting may be outdated.
+// This file decides which topics allow unclean elections. Two things count: the topic's unclean.leader.election.enable, and the
+// RestoreGuard (Config.Restore). After a restore from a backup, the guard forbids unclean elections for topics whose setting may
+// be outdated.
 
 // RetryElections makes the controller try again to elect leaders for partitions that wait for an in-sync replica. It
 // must be called after unclean election was allowed, for a topic or by default, and after the RestoreGuard has changed. It
 // returns at once, and does nothing if this broker is not the controller.
 func (c *Controller) RetryElections() {
 	if c.activeTerm() != nil { // a later controller reads the configuration itself
-		c.inbox.put(func(e *events) { e.retryElections = true }) // the controller's goroutine sees the flag, and runs the elections
+		c.inbox.put(func(e *events) { e.retryElections = true })
 	}
 }
 
 // logUnclean writes a warning about an unclean election. replicaLogs has, by broker, the log ends that the election has asked for.
 // If it has that of the new leader, the warning names this offset, because the records from there on are lost.
 func (e *elector) logUnclean(p *partition, replicaLogs map[int32]logend.Log) {
-	if !e.uncleanLines.Allow() { // a rate limit for these warnings
+	if !e.uncleanLines.Allow() {
 		return
 	}
 	absent := lists.Filter(p.assignment.Replicas, func(id int32) bool { return e.st.deadOrDirFailed(id, p.TopicPartition) })
@@ -37,7 +37,6 @@ func (e *elector) logUnclean(p *partition, replicaLogs map[int32]logend.Log) {
 	e.logger.Warn("an unclean election gives up the records that only absent replicas have", attrs...)
 }
 
-// needsUncleanElection reports whether a partition has live replicas, but none of them is in sync.
 func (s *state) needsUncleanElection(p *partition) bool {
 	isLive := s.onlineReplica(p)
 	return !slices.ContainsFunc(p.state.ISR, isLive) && slices.ContainsFunc(p.assignment.Replicas, isLive)
@@ -46,7 +45,7 @@ func (s *state) needsUncleanElection(p *partition) bool {
 // uncleanAllowedByTopic returns, by topic, whether the election of these partitions may be unclean. It reads the
 // configuration only of topics that need an unclean election. The other topics are missing from the result.
 func (e *elector) uncleanAllowedByTopic(why election.Kind, partitions []*partition) (map[string]bool, error) {
-	if why != election.LeaderOffline { // the setting applies only to partitions without a live leader
+	if why != election.LeaderOffline {
 		return nil, nil
 	}
 	topics := map[string]bool{}
@@ -58,7 +57,6 @@ func (e *elector) uncleanAllowedByTopic(why election.Kind, partitions []*partiti
 	return e.uncleanAllowed(topics)
 }
 
-// uncleanAllowed reads from the configuration which topics allow a leader outside the ISR.
 func (e *elector) uncleanAllowed(topics map[string]bool) (map[string]bool, error) {
 	if len(topics) == 0 {
 		return nil, nil

@@ -15,20 +15,19 @@ import (
 //
 //  1. The live brokers and the deleted partitions. A follower needs its leader's address, and a new topic may have the name of a
 //     deleted one.
-//  2. The "whole state", if one is pending. It has the states of all partitions. A broker gets it at the start, and again if it falls
-//     far behind. Usually one LeaderAndIsr with all pending entries ("roles") precedes it.
+//  2. The whole state, if one is pending. A broker gets it at the start, and again if it falls far behind. Usually one LeaderAndIsr
+//     with all pending roles precedes it.
 //  3. LeaderAndIsr, UpdateMetadata with changes, and StopReplica, in turns. In this order a broker becomes leader before clients
 //     learn of it, and many updates of one kind do not delay the others.
 
-// requestKind is the kind of a request to a broker.
 type requestKind int
 
 const (
-	kindNone                requestKind = iota
-	kindBrokersAndDeletions             // UpdateMetadata with live brokers and deleted partitions
-	kindWholeState                      // UpdateMetadata with the whole state, or a part of it
+	kindNone requestKind = iota
+	kindBrokersAndDeletions
+	kindWholeState
 	kindLeaderAndISR
-	kindChanges // UpdateMetadata with changes
+	kindChanges
 	kindStopReplica
 )
 
@@ -37,22 +36,20 @@ const (
 // is never divided, or the whole state for a Kafka broker, which cannot take it in parts.
 const maxBatchPartitions = 10_000
 
-// updateBatch is the content of one request to a broker.
 type updateBatch struct {
 	kind requestKind
 
-	roles       []role // the partitions' entries in LeaderAndIsr
-	hasAllRoles bool   // roles has all pending entries, without the usual size limit
+	roles       []role
+	hasAllRoles bool // roles has all pending entries, without the usual size limit
 
-	stops []entry[protocol.TopicPartition, stop] // the partitions' entries in StopReplica
+	stops []entry[protocol.TopicPartition, stop]
 
 	// UpdateMetadata carries either changes, or a part of the whole state.
-	changes       []*stateChange         // each has new states of some partitions of one topic, or the topic's deletion
-	wholeTransfer *transfer              // the progress of sending the whole state
-	part          updatemetadata.Encoded // the part of the whole state that this request carries
+	changes       []*stateChange // each has new states of some partitions of one topic, or the topic's deletion
+	wholeTransfer *transfer
+	part          updatemetadata.Encoded
 }
 
-// hasEntries reports whether the batch has a role, a change or a stop.
 func (b updateBatch) hasEntries() bool { return len(b.roles)+len(b.changes)+len(b.stops) > 0 }
 
 // take removes and returns the content of the next request. Its kind is kindNone if there is nothing to send.
@@ -66,7 +63,7 @@ func (p *pendingUpdates) take() updateBatch {
 	if p.wholeTransfer != nil {
 		return p.takeWhileWholeStateIsPending()
 	}
-	for range 3 { // try each of the three kinds once
+	for range 3 {
 		if b := p.takeNextKind(); b.hasEntries() {
 			return b
 		}
@@ -85,7 +82,7 @@ func (p *pendingUpdates) takeNextKind() updateBatch {
 	case kindStopReplica:
 		p.nextKind = kindLeaderAndISR
 		return updateBatch{kind: kindStopReplica, stops: p.stops.take(p.maxRolesOrStops())}
-	default: // kindLeaderAndISR, or kindNone at the start
+	default:
 		p.nextKind = kindChanges
 		return p.takeRoles()
 	}
@@ -120,12 +117,12 @@ func (p *pendingUpdates) takeBrokersAndDeletions() (b updateBatch, due bool) {
 func (p *pendingUpdates) takeWhileWholeStateIsPending() updateBatch {
 	// A broker that has just registered gets its roles after the state. If it knew only its own partitions, its clients would believe
 	// that the other topics do not exist.
-	if p.allRolesDue && !p.justRegistered { // allRolesDue is set with each whole state
+	if p.allRolesDue && !p.justRegistered {
 		if b := p.takeRoles(); b.hasEntries() {
 			return b
 		}
 	}
-	p.brokersChanged = false // the request also carries the live brokers
+	p.brokersChanged = false
 	p.nextKind = kindLeaderAndISR
 	return updateBatch{kind: kindWholeState, wholeTransfer: p.wholeTransfer, part: p.wholeTransfer.next()}
 }

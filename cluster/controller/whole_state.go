@@ -6,14 +6,11 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
 )
 
-// wholeState has the states of all partitions at one moment, encoded once. It is immutable. The brokers' outboxes (their queues of
-// requests) share it, and it is freed when the last of them has sent it.
-//
-// A broker often has most of the states already. The topics are therefore hashed into buckets, each with a checksum. The broker
-// first gets the partitions that have probably changed, and then only the buckets whose checksums still differ.
+// wholeState has the states of all partitions at one moment, encoded once. It is immutable. The outboxes share it, and it is freed
+// when the last of them has sent it. The type transfer explains the buckets and their checksums.
 type wholeState struct {
 	number     int64 // the controller numbers its state changes, and this state includes all up to this number
-	partitions int   // the number of partitions in all buckets
+	partitions int
 	buckets    []updatemetadata.Topics
 	checksums  updatemetadata.Checksums // one for each bucket
 	changes    []updatemetadata.Topics  // the partitions whose states brokers probably lack; each element fills one request
@@ -22,7 +19,7 @@ type wholeState struct {
 // encodeWholeState encodes the partitions that have a state and are not being deleted. It leaves out those in deferred, whose
 // topic is still being created. changed selects the partitions for wholeState.changes.
 func (s *shared) encodeWholeState(deferred map[*partition]bool, changed func(*partition) bool) *wholeState {
-	buckets := 1 // enough for a state that fits into one request
+	buckets := 1
 	if s.st.partitions > s.cfg.batchPartitions {
 		buckets = min(len(s.st.topics), updatemetadata.MaxBuckets)
 	}
@@ -44,7 +41,6 @@ func (t *term) currentWholeState() *wholeState {
 	return t.encodeWholeState(t.creator.deferredSet(), noneChanged)
 }
 
-// wholeStateEncoder builds a wholeState.
 type wholeStateEncoder struct {
 	st              *state
 	batchPartitions int
@@ -52,7 +48,6 @@ type wholeStateEncoder struct {
 	deferred        map[*partition]bool
 	whole           *wholeState
 
-	// These are buffers for the current bucket and topic.
 	bucket          updatemetadata.Topics
 	all, changeOnly updatemetadata.Partitions
 }
@@ -68,12 +63,11 @@ func (e *wholeStateEncoder) addBucket(topics []*topic) {
 	e.whole.partitions += bucket.Partitions
 }
 
-// addTopic adds the topic to the current bucket and its checksum, and the topic's changed partitions to whole.changes.
 func (e *wholeStateEncoder) addTopic(t *topic) {
 	e.all.Reset()
 	e.changeOnly.Reset()
 	for _, p := range inOrder(t.partitions) {
-		if !p.inUse() || e.deferred[p] { // inUse: it has a state, and is not being deleted
+		if !p.inUse() || e.deferred[p] {
 			continue
 		}
 		described := e.st.describe(p)
@@ -98,5 +92,4 @@ func (e *wholeStateEncoder) addTopic(t *topic) {
 	w.changes[len(w.changes)-1].Add(t.name, t.id, e.changeOnly)
 }
 
-// noneChanged selects no partition for wholeState.changes.
 func noneChanged(*partition) bool { return false }

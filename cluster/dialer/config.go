@@ -29,7 +29,6 @@ import (
 // DefaultServer is where a broker without a configuration listens.
 const DefaultServer = "127.0.0.1:9092"
 
-// defaultPort is the port of addresses that have none.
 const defaultPort = 9092
 
 // Config says how to connect to a cluster. It is safe for concurrent use.
@@ -83,7 +82,6 @@ func (c *Config) SetOrigin(file string) {
 	c.settingsOrigin = file
 }
 
-// complete parses the servers, and loads the certificates and credentials.
 func (c *Config) complete(servers string) (_ *Config, err error) {
 	settings := c.Settings
 	c.DialTCP = func(ctx context.Context, address string) (net.Conn, error) {
@@ -123,7 +121,7 @@ func (c *Config) complete(servers string) (_ *Config, err error) {
 // parseAddress returns an address as host:port. It accepts host:port, host, [address]:port, and NAME://host:port.
 func parseAddress(text string) (string, error) {
 	wrong := fmt.Errorf("%q is not the address of a broker: write host:port, such as %s", text, DefaultServer)
-	if _, rest, found := strings.Cut(text, "://"); found { // PLAINTEXT://host:port
+	if _, rest, found := strings.Cut(text, "://"); found {
 		text = rest
 	}
 	host, port, err := net.SplitHostPort(text)
@@ -194,7 +192,6 @@ const clientID = "gracchus"
 // ClientID returns the name by which brokers apply quotas.
 func (c *Config) ClientID() string { return cmp.Or(c.Settings.Property("client.id"), clientID) }
 
-// dialTimeout is how long a connection may take, with TLS.
 const dialTimeout = 10 * time.Second
 
 // Dial connects to a broker, with TLS if the settings say so. It does not authenticate.
@@ -232,7 +229,7 @@ func (c *Config) Open(ctx context.Context, address string) (net.Conn, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	host, _, _ := net.SplitHostPort(address) // Dial has accepted it
+	host, _, _ := net.SplitHostPort(address)
 	begin := func(ctx context.Context) (sasl.Client, error) { return c.beginSASL(ctx, host) }
 	authenticated, err := authn.Authenticate(ctx, conn, c.ClientID(), begin)
 	if err != nil {

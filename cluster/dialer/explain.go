@@ -31,7 +31,6 @@ func (e *ConnectError) Unwrap() error { return e.Err }
 // ErrSilent is the error of a broker that has sent nothing on a new connection. Its text follows "the broker at ADDRESS".
 var ErrSilent = errors.New("accepts connections, but does not respond")
 
-// silentAdvice is appended to the text of ErrSilent.
 const silentAdvice = ": it hangs, or clients have reached a limit such as max.connections; read its log"
 
 // Explain returns why the first requests to a broker failed.
@@ -46,7 +45,7 @@ func (c *Config) reason(ctx context.Context, address string, err error) string {
 	switch {
 	case errors.As(err, &dns):
 		return fmt.Sprintf("the address of the broker %s cannot be found (%v): check the host name", address, dns)
-	case errors.Is(err, syscall.ECONNREFUSED): // serversOrigin names the flag or setting with which the user gives brokers
+	case errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Sprintf("no broker listens at %s: start one, or name another with %s", address, c.serversOrigin)
 	case errors.Is(err, ErrSilent):
 		return fmt.Sprintf("the broker at %s %v%s", address, ErrSilent, silentAdvice)
@@ -65,7 +64,7 @@ func (c *Config) reason(ctx context.Context, address string, err error) string {
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return fmt.Sprintf("the broker at %s: %v; set ssl.truststore.location to a file with the certificate of its CA", address, err)
-	case isAlert(err): // the broker has sent a TLS alert
+	case isAlert(err):
 		return fmt.Sprintf("the broker at %s refuses the TLS connection (%v): "+
 			"it may want a certificate of the client, in ssl.keystore.location", address, err)
 	case c.beginSASL != nil && errors.As(err, &refused) && refused == kerr.SaslAuthenticationFailed:
@@ -96,7 +95,7 @@ func (c *Config) mismatch(l Listener) string {
 	if len(l.Mechanisms) > 0 && !useSASL {
 		advice += ", sasl.mechanism and sasl.jaas.config"
 	}
-	advice += " in " + c.settingsOrigin // where the user gives the client's settings, such as a file
+	advice += " in " + c.settingsOrigin
 	names := slices.Sorted(slices.Values(l.Mechanisms))
 	switch {
 	case l.Silent:
@@ -122,7 +121,6 @@ func (c *Config) mismatch(l Listener) string {
 	return ""
 }
 
-// user returns " of NAME" if the settings name the user.
 func (c *Config) user() string {
 	const anyModule = ""
 	for _, option := range []string{"username", "principal"} {

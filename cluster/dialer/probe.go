@@ -18,8 +18,8 @@ import (
 
 // Listener is what a client finds at an address.
 type Listener struct {
-	Kafka      bool     // it responds to Kafka's requests; false for a TLS listener that wants a client certificate
-	TLS        bool     // it uses TLS
+	Kafka      bool // it responds to Kafka's requests; false for a TLS listener that wants a client certificate
+	TLS        bool
 	Silent     bool     // it gives no response to a plaintext request, nor to a TLS handshake
 	Closes     bool     // it closes the connection after a plaintext request, and gives no response to a TLS handshake
 	Mechanisms []string // the SASL mechanisms; empty if clients do not authenticate, or if Kafka is false
@@ -38,7 +38,6 @@ func (l Listener) Protocol() string {
 	return "PLAINTEXT"
 }
 
-// probeTimeout is how long Probe waits for each of its two connections.
 const probeTimeout = 5 * time.Second
 
 // Probe finds out how clients must connect to an address. It sends no names and no passwords. An error
@@ -54,7 +53,6 @@ func (c *Config) Probe(ctx context.Context, address string) (Listener, error) {
 	if plainErr == nil {
 		return l, nil
 	}
-	// Plaintext has failed, so try TLS.
 	conn, err = c.probeDial(ctx, address)
 	if err != nil {
 		return Listener{}, err
@@ -62,7 +60,7 @@ func (c *Config) Probe(ctx context.Context, address string) (Listener, error) {
 	secure := tls.Client(conn, &tls.Config{InsecureSkipVerify: true}) // nothing secret is sent
 	if err := secure.HandshakeContext(ctx); err != nil {
 		conn.Close()
-		if isAlert(err) { // the other side speaks TLS, but refuses the handshake
+		if isAlert(err) {
 			return Listener{TLS: true}, nil
 		}
 		if errors.As(err, new(tls.RecordHeaderError)) { // it responds, but speaks neither TLS nor Kafka's protocol

@@ -12,7 +12,7 @@ import (
 // mechanism adapts a SASL mechanism of this program to the interface that the franz-go client (kgo) expects.
 type mechanism struct {
 	name  string
-	begin func(ctx context.Context, host string) (sasl.Client, error) // starts one authentication
+	begin func(ctx context.Context, host string) (sasl.Client, error)
 }
 
 func (m mechanism) Name() string { return m.name }
@@ -31,10 +31,9 @@ func (m mechanism) Authenticate(ctx context.Context, address string) (kgosasl.Se
 	return &session{client: client, done: done}, token, err
 }
 
-// session is one authentication.
 type session struct {
 	client sasl.Client
-	done   bool // the client has produced its last token
+	done   bool
 }
 
 // Challenge returns the client's answer to a message of the broker. kgo also calls it with the broker's response to the client's

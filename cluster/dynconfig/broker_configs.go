@@ -19,7 +19,7 @@ import (
 )
 
 // BrokerConfigs changes the dynamic configurations of this broker, and the defaults for all brokers. The parameter forAll
-// selects the defaults. The defaults also hold the definitions of the mirrors, which copy topics from other clusters.
+// selects the defaults. The defaults also hold the definitions of the mirrors.
 type BrokerConfigs struct {
 	ZooKeeper *zkmeta.Configs
 	Settings  *config.Settings
@@ -47,7 +47,7 @@ func (b *BrokerConfigs) Alter(ctx context.Context, forAll bool, values []Op, val
 		// The settings of mirrors must survive the replacement. The request may leave them out or repeat them, but not change them.
 		existing := mirrorconfig.ClusterSettings(stored)
 		before := maps.Clone(stored)
-		Replace(stored, encrypted) // changes stored
+		Replace(stored, encrypted)
 		requested := mirrorconfig.ClusterSettings(stored)
 		for name, value := range requested {
 			if old, had := existing[name]; !had || old != value {
@@ -124,7 +124,6 @@ func (b *BrokerConfigs) update(ctx context.Context, forAll bool, ops []Op,
 	return b.ZooKeeper.Notify(ctx, entity)
 }
 
-// checkTopicRules refuses a rule with a mistake, and a change that the existing rules forbid.
 func (b *BrokerConfigs) checkTopicRules(ctx context.Context, c BrokerChange) error {
 	if err := topicrules.CheckEdit(c.Before, c.After, c.Names()); err != nil {
 		return apierror.New(kerr.InvalidConfig, "Invalid rule for topics: %v", err)
@@ -143,7 +142,7 @@ func (b *BrokerConfigs) checkMirrors(ctx context.Context, before, after map[stri
 	switch {
 	case maps.Equal(before, after):
 		return nil
-	case !forAll && after == nil: // the change removes them from one broker
+	case !forAll && after == nil:
 		return nil
 	case !forAll || b.CheckMirrors == nil:
 		return errors.New("a mirror belongs to all brokers; of its settings, one broker can only have " + mirrorconfig.BytesPerSecond)

@@ -12,7 +12,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// maxLoggedValues is how many values of a configuration a log line shows.
 const maxLoggedValues = 50
 
 // changeLog logs changed configurations at a bounded rate. Each type of entity has its own limit, so
@@ -59,7 +58,6 @@ func (l *changeLog) log(e zkmeta.ConfigEntry) {
 	l.logger.Info("a configuration has changed", attributes...)
 }
 
-// publicNames returns a function that reports whether a property is known to hold no secret.
 func (l *changeLog) publicNames(kind zkmeta.EntityType) func(name string) bool {
 	switch kind {
 	case zkmeta.TopicEntities:

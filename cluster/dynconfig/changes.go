@@ -12,14 +12,12 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file has the part of Watcher that reads changed configurations and applies them. An "entity" is what a configuration
-// belongs to: a topic, a broker, or a client (a user, a client id, a pair of both, or an address).
+// This file has the part of Watcher that reads changed configurations and applies them.
 //
 // w.load runs at the start, and w.changed runs for new notifications. Both add entities to w.pending and call w.apply, which reads
 // these entities and reports them to a callback: w.cfg.Topic for topics, w.cfg.Broker for brokers, and w.cfg.Entity for clients.
 // w.notified marks the pending entities that a notification has named. Only these are logged as changed.
 
-// brokerEntities returns the entities whose properties all topics inherit.
 func (w *Watcher) brokerEntities() []zkmeta.ConfigEntity {
 	return []zkmeta.ConfigEntity{zkmeta.DefaultConfig(zkmeta.BrokerEntities), zkmeta.BrokerConfig(w.cfg.BrokerID)}
 }
@@ -27,13 +25,13 @@ func (w *Watcher) brokerEntities() []zkmeta.ConfigEntity {
 // load reads the configurations of the broker and of all clients. It is called at the start, and again when notifications
 // were missed. It need not list the topics, because it triggers the callback w.cfg.Broker, which reloads all of them.
 func (w *Watcher) load(ctx context.Context) error {
-	if w.begun { // this is not the first load
+	if w.begun {
 		w.cfg.Logger.Info("changes of configurations may have been missed; all configurations are read again")
 		w.addPending(w.brokerEntities())
 	} else if err := w.begin(ctx); err != nil {
 		return err
 	}
-	w.clients.missed = true // makes apply read all clients
+	w.clients.missed = true
 	return w.apply(ctx)
 }
 
@@ -156,7 +154,7 @@ func (w *Watcher) applyEntry(e zkmeta.ConfigEntry) bool {
 		return false
 	case kind == zkmeta.TopicEntities:
 		w.cfg.Topic(e.Entity.Name(), e.Values)
-	case kind != zkmeta.BrokerEntities: // a client
+	case kind != zkmeta.BrokerEntities:
 		if w.cfg.Entity == nil {
 			break
 		}
@@ -167,7 +165,7 @@ func (w *Watcher) applyEntry(e zkmeta.ConfigEntry) bool {
 	case slices.Contains(w.brokerEntities(), e.Entity):
 		w.setBroker(e)
 		w.brokerConfigChanged = true
-	default: // another broker
+	default:
 		return false
 	}
 	return true
@@ -189,7 +187,7 @@ func (w *Watcher) setBroker(e zkmeta.ConfigEntry) (refused map[string]error) {
 // clientEntities remembers which clients have a configuration, so that the Watcher notices when a configuration is removed.
 type clientEntities struct {
 	configured map[zkmeta.ConfigEntity]struct{}
-	missed     bool // changes may have been missed: all must be read
+	missed     bool
 }
 
 // record stores whether an entity has a configuration. It returns false if the entity has none and had none before, so that

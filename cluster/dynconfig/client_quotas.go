@@ -13,9 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// An "entity" is what a quota applies to: a user, a client id, a pair of both, or an IP address. It consists of one or two parts.
-// Each part has a name or stands for the default. Each entity has a znode with its quotas.
-
 // ClientQuotas reads and changes the quotas of users, client ids and addresses in ZooKeeper. Any broker may do this, not
 // only the controller.
 type ClientQuotas struct {
@@ -63,7 +60,7 @@ func (q *ClientQuotas) Describe(ctx context.Context, filter *QuotaFilter) ([]Ent
 		if e.Err != nil {
 			return nil, e.Err
 		}
-		parts, _ := e.Entity.Parts() // has been parsed above
+		parts, _ := e.Entity.Parts()
 		own := EntityQuotas{Entity: parts}
 		for _, p := range quotasOf(parts) {
 			if text, set := e.Values[p.Name]; set {
@@ -81,7 +78,6 @@ func (q *ClientQuotas) Describe(ctx context.Context, filter *QuotaFilter) ([]Ent
 	return found, nil
 }
 
-// quotasOf returns the quotas that an entity can have.
 func quotasOf(parts []zkmeta.EntityPart) []quota.Property {
 	if parts[0].Type == zkmeta.IPEntities {
 		return []quota.Property{quota.ConnectionRate}
@@ -120,7 +116,6 @@ func (q *ClientQuotas) Alter(ctx context.Context, parts []zkmeta.EntityPart, ops
 	return pruneErr
 }
 
-// checkEntity returns an error if the parts are not a valid entity.
 func (q *ClientQuotas) checkEntity(ctx context.Context, parts []zkmeta.EntityPart) error {
 	if len(parts) == 0 {
 		return apierror.New(kerr.InvalidRequest, "Invalid empty client quota entity")

@@ -16,9 +16,9 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// DeadLetterRights checks the rights of the client that requests a change, its author. The settings of a share group (a queue)
-// can make the brokers copy its failed records to a dead letter topic. The author needs the rights that it would need to make
-// these copies itself. The methods are called in the goroutine that makes the change.
+// DeadLetterRights checks the rights of the client that requests a change, its author. The settings of a queue can make the
+// brokers write its failed records to a dead letter topic. The author needs the rights that it would need to write these dead
+// letters itself. The methods are called in the goroutine that makes the change.
 type DeadLetterRights interface {
 	// CheckWrite returns an error unless the author may write to a topic.
 	CheckWrite(topic string) error
@@ -26,7 +26,6 @@ type DeadLetterRights interface {
 	CheckRead(ctx context.Context, group string) error
 }
 
-// checkChange validates a change of a group's settings, and the rights of its author.
 func (g *GroupConfigs) checkChange(ctx context.Context, group string, before, after map[string]string, rights DeadLetterRights) error {
 	if len(before) == 0 && len(after) > 0 && g.Watcher.count() >= maxGroups {
 		return apierror.New(kerr.PolicyViolation, "At most %d groups can have settings. "+
@@ -35,19 +34,19 @@ func (g *GroupConfigs) checkChange(ctx context.Context, group string, before, af
 	if err := g.Limits.CheckChange(before, after); err != nil {
 		return err
 	}
-	// The change may make the brokers copy more of the queue's records to the dead letter topic, or copy them to another topic.
-	// Then the author must be allowed to read those records.
+	// The change may make the brokers write more of the queue's records to the dead letter topic, or write them to another
+	// topic. Then the author must be allowed to read those records.
 	if changesDeadLetterCopies(&g.Limits.Settings(before).Queue, &g.Limits.Settings(after).Queue) {
 		if err := rights.CheckRead(ctx, group); err != nil {
 			return err
 		}
 	}
-	if err := g.checkQueueFeature(ctx, before, after); err != nil { // refuses values that a broker of an earlier release would ignore
+	if err := g.checkQueueFeature(ctx, before, after); err != nil {
 		return err
 	}
 	topic := strings.TrimSpace(after[groupconfig.DeadLetterTopic])
 	if topic == "" || topic == strings.TrimSpace(before[groupconfig.DeadLetterTopic]) {
-		return nil // there is no new dead letter topic to check
+		return nil
 	}
 	// The rights come first, so that an error says nothing about a topic that the author may not use.
 	if err := rights.CheckWrite(topic); err != nil {
@@ -77,7 +76,7 @@ func (g *GroupConfigs) CheckDeadLetterTarget(ctx context.Context, topic string) 
 	if err != nil {
 		return err
 	}
-	found, err := g.ZooKeeper.Topics.Assignments(ctx, []string{topic}, nil) // nil sets no watch
+	found, err := g.ZooKeeper.Topics.Assignments(ctx, []string{topic}, nil)
 	if err != nil {
 		return err
 	}
@@ -91,15 +90,15 @@ func (g *GroupConfigs) CheckDeadLetterTarget(ctx context.Context, topic string) 
 	return nil
 }
 
-// checkQueueFeature refuses to turn on a setting of queues (share groups) while a live broker is too old for it, and would
-// ignore it. It reads the features from the brokers' registrations, because the znode /feature is updated only later.
+// checkQueueFeature refuses to turn on a setting of queues while a live broker is too old for it, and would ignore it. It reads
+// the features from the brokers' registrations, because the znode /feature is updated only later.
 func (g *GroupConfigs) checkQueueFeature(ctx context.Context, before, after map[string]string) error {
 	// JobSettings returns the settings that are turned on and need feature.Queue. Only the changed ones are checked.
 	names := slices.DeleteFunc(groupconfig.JobSettings(after), func(name string) bool { return before[name] == after[name] })
 	if len(names) == 0 {
 		return nil
 	}
-	live, unreadable, err := g.ZooKeeper.Brokers.List(ctx, nil) // nil sets no watch
+	live, unreadable, err := g.ZooKeeper.Brokers.List(ctx, nil)
 	if err != nil {
 		return err
 	}

@@ -14,16 +14,15 @@ import (
 
 // Limits of the settings of groups. Every broker keeps all of them in memory.
 const (
-	maxGroups     = 10_000 // the number of groups that have settings
-	maxGroupBytes = 1024   // the length of a group's name, which is part of a znode's path
+	maxGroups     = 10_000
+	maxGroupBytes = 1024 // the length of a group's name, which is part of a znode's path
 )
 
-// GroupConfigs reads and changes the settings of groups. A group need not exist to have settings. In the reads from ZooKeeper,
-// the last argument nil means that no watch is set.
+// GroupConfigs reads and changes the settings of groups. A group need not exist to have settings.
 type GroupConfigs struct {
 	ZooKeeper *zkmeta.Client
 	Limits    *groupconfig.Broker // the broker's defaults and bounds for these settings
-	Watcher   *GroupWatcher       // this broker's copy of the settings of all groups; Alter waits up to maxCatchUp until it has the change
+	Watcher   *GroupWatcher       // caches the settings of all groups; Alter waits up to maxCatchUp until it has the change
 }
 
 // Groups lists the groups that have settings, sorted.
@@ -41,8 +40,8 @@ func (g *GroupConfigs) OwnSettings(ctx context.Context, groups []string) ([]zkme
 		return nil, err
 	}
 	entries := make([]zkmeta.ConfigEntry, len(groups))
-	var behind []string // the groups whose settings this broker has not applied yet
-	nextFound := 0      // found has one entry for each name that is not too long, in the same order
+	var behind []string
+	nextFound := 0 // found has one entry for each name that is not too long, in the same order
 	for i, group := range groups {
 		if !tooLong(group) {
 			entries[i] = found[nextFound]
@@ -90,7 +89,7 @@ func (g *GroupConfigs) update(ctx context.Context, group string, edit func(own m
 		return apierror.New(kerr.InvalidRequest, "The name of a group with settings can have at most %d bytes, and this one has %d.",
 			maxGroupBytes, len(group))
 	}
-	empty := false // the group has no settings left, so its znode can go
+	empty := false
 	editAndCheck := func(own map[string]string) error {
 		before := maps.Clone(own)
 		if err := edit(own); err != nil {

@@ -10,13 +10,12 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 )
 
-// This file updates w.current, a broker's copy of the settings of all groups. ZooKeeper's watches only mark groups as stale. A reload
-// then reads these groups, and sets their watches again.
+// This file updates w.current, a broker's cache of the settings of all groups. ZooKeeper's watches only mark groups as stale. A
+// reload then reads these groups, and sets their watches again.
 
-// staleGroups says what must be read again.
 type staleGroups struct {
-	all    bool // read the list of groups, and each group
-	list   bool // read the list of groups, and the groups that are new in it
+	all    bool
+	list   bool
 	groups map[string]bool
 }
 
@@ -31,7 +30,6 @@ func (w *GroupWatcher) markStale(s staleGroups) {
 	maps.Copy(w.stale.groups, s.groups)
 }
 
-// takeStale returns what must be read again, and forgets it.
 func (w *GroupWatcher) takeStale() staleGroups {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -40,7 +38,6 @@ func (w *GroupWatcher) takeStale() staleGroups {
 	return stale
 }
 
-// reloadAndLog calls reload, and logs the invalid settings.
 func (w *GroupWatcher) reloadAndLog(ctx context.Context, stale staleGroups) error {
 	unusable, err := w.reload(ctx, stale)
 	for _, err := range unusable {
@@ -110,7 +107,7 @@ func (w *GroupWatcher) namesToRead(ctx context.Context, stale staleGroups, curre
 	return slices.Compact(groups), nil
 }
 
-// logPause logs that a queue (a share group) was paused or resumed. old and now are nil if the group has no settings.
+// logPause logs that a queue was paused or resumed. old and now are nil if the group has no settings.
 func (w *GroupWatcher) logPause(group string, old, now *groupconfig.Settings) {
 	wasPaused := old != nil && old.Queue.Paused
 	isPaused := now != nil && now.Queue.Paused

@@ -6,13 +6,13 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
-// This file has checks for changes to the settings of queues (share groups). A queue gives up a record that has failed too often,
-// or whose time to live (TTL) has expired. It can copy such records into a dead letter topic. A client that may read that topic
-// could thus get at the queue's records by changing settings, for example by lowering the delivery limit. These
-// functions recognize such changes. A client may make them only if it has the right to read the queue's records.
+// This file has checks for changes to the settings of queues. A queue gives up a record that has failed too often, or whose time
+// to live (TTL) has expired. It can write such records to a dead letter topic. A client that may read that topic could thus get
+// at the queue's records by changing settings, for example by lowering the delivery limit. These functions recognize such
+// changes. A client may make them only if it has the right to read the queue's records.
 
-// changesDeadLetterCopies reports whether the new settings copy records into a dead letter topic, and either use another
-// topic or may copy other records than the old settings.
+// changesDeadLetterCopies reports whether the new settings write dead letters, and either use another topic or may give up
+// other records than the old settings.
 func changesDeadLetterCopies(old, now *groupconfig.Queue) bool {
 	if !now.CopyRecord || now.DeadLetterTopic == "" {
 		return false

@@ -16,8 +16,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// GroupWatcher keeps a copy of the settings of all groups. It watches /config/groups and each node below it,
-// and reads only what has changed. It is safe for concurrent use.
+// GroupWatcher caches the settings of all groups. It watches /config/groups and each node below it, and reads only what has
+// changed. It is safe for concurrent use.
 //
 // A watch only marks a group or the list of groups as stale. A goroutine (the method run) then reads what is stale.
 //
@@ -30,12 +30,12 @@ type GroupWatcher struct {
 	watch        *session.Watch
 	current      atomic.Pointer[map[string]*groupconfig.Settings] // by group; the map is immutable
 
-	wake    chan struct{} // capacity 1
+	wake    chan struct{}
 	reading chan struct{} // capacity 1; held during a read, so that an older one cannot overwrite a newer one
 	running async.Group
 
 	mu    sync.Mutex
-	stale staleGroups // what must be read again
+	stale staleGroups
 }
 
 // NewGroupWatcher returns a watcher that has not started. The caller must pass session events to OnSession.
@@ -61,7 +61,7 @@ func (w *GroupWatcher) Settings(group string) *groupconfig.Settings {
 	return &w.brokerConfig.Defaults
 }
 
-// GroupsWith returns the groups that have settings of their own, and whose queue (share group) settings meet a condition.
+// GroupsWith returns the groups that have settings of their own, and whose queue settings meet a condition.
 func (w *GroupWatcher) GroupsWith(wanted func(*groupconfig.Queue) bool) (groups []string) {
 	for group, own := range *w.current.Load() {
 		if wanted(&own.Queue) {
@@ -71,7 +71,6 @@ func (w *GroupWatcher) GroupsWith(wanted func(*groupconfig.Queue) bool) (groups 
 	return groups
 }
 
-// count returns how many groups have settings.
 func (w *GroupWatcher) count() int { return len(*w.current.Load()) }
 
 // OnSession makes the watcher read everything again in a new session, which has no watches. It returns at once.
@@ -106,7 +105,6 @@ func (w *GroupWatcher) Stop(ctx context.Context) error {
 	return nil
 }
 
-// run reads what is stale each time it is woken, and again after an error, until ctx ends.
 func (w *GroupWatcher) run(ctx context.Context) {
 	var retry <-chan time.Time
 	for {
@@ -120,13 +118,13 @@ func (w *GroupWatcher) run(ctx context.Context) {
 		stale := w.takeStale()
 		err := w.reloadAndLog(ctx, stale)
 		if err != nil && ctx.Err() == nil {
-			if !errors.Is(err, session.ErrExpired) { // OnSession handles an expired session
+			if !errors.Is(err, session.ErrExpired) {
 				w.log.Error("cannot follow the settings of groups", "err", err, "retry_in", retryAfter)
 			}
 			retry = time.After(retryAfter)
 		}
 		if pause := pauseAfterList(w.count()); stale.list && pause > 0 {
-			_ = async.Sleep(ctx, pause) // the loop ends with ctx
+			_ = async.Sleep(ctx, pause)
 		}
 	}
 }
@@ -135,8 +133,8 @@ func (w *GroupWatcher) run(ctx context.Context) {
 // A watch does not say which group is new, so each new group makes every broker list all groups. The pause lets one list cover many.
 func pauseAfterList(groups int) time.Duration { return time.Duration(groups/50) * time.Millisecond }
 
-// lags reports whether the watcher's copy is behind e, the settings of a group that the caller has just read from
-// ZooKeeper. The caller can then call catchUp. Invalid settings do not count, because they are never applied.
+// lags reports whether the watcher's cache is behind e, the settings of a group that the caller has just read from ZooKeeper.
+// The caller can then call catchUp. Invalid settings do not count, because they are never applied.
 func (w *GroupWatcher) lags(group string, e zkmeta.ConfigEntry) bool {
 	applied := (*w.current.Load())[group]
 	bothEmpty := applied == nil && len(e.Values) == 0

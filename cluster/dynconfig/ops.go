@@ -18,8 +18,8 @@ type Op struct {
 	Op    kmsg.IncrementalAlterConfigOp // ignored by AlterConfigs
 }
 
-// Update changes the configuration of an entity in ZooKeeper with edit. With validateOnly it calls edit and
-// writes nothing. It notifies no broker. An entity is something with a configuration, such as a topic or a broker.
+// Update changes the configuration of an entity in ZooKeeper with edit. With validateOnly it calls edit and writes nothing. It
+// notifies no broker.
 func Update(ctx context.Context, zk *zkmeta.Configs, entity zkmeta.ConfigEntity, edit func(map[string]string) error, validateOnly bool) error {
 	if !validateOnly {
 		return ClientError(zk.Update(ctx, entity, edit))
@@ -41,11 +41,10 @@ func Replace(values map[string]string, ops []Op) {
 	}
 }
 
-// properties describes the configuration properties of one type of resource, as far as appending and subtracting need it.
 type properties struct {
-	known  func(name string) bool   // reports whether the property exists
-	list   func(name string) bool   // reports whether its value is a list
-	preset func(name string) string // returns the default value of a list
+	known  func(name string) bool
+	list   func(name string) bool
+	preset func(name string) string
 }
 
 // ApplyToTopic changes the overrides of a topic, for IncrementalAlterConfigs (KIP-339).
@@ -53,7 +52,6 @@ func ApplyToTopic(overrides map[string]string, ops []Op) error {
 	return apply(overrides, ops, properties{known: config.IsTopicConfig, list: config.IsTopicList, preset: config.TopicListDefault})
 }
 
-// apply applies the operations of IncrementalAlterConfigs to values.
 func apply(values map[string]string, ops []Op, all properties) error {
 	for _, o := range ops {
 		if o.Op == kmsg.IncrementalAlterConfigOpDelete {
@@ -67,7 +65,6 @@ func apply(values map[string]string, ops []Op, all properties) error {
 			values[o.Name] = *o.Value
 			continue
 		}
-		// The other two operations change a list: they append elements, or subtract some.
 		edit, verb := config.AppendToList, "append"
 		if o.Op == kmsg.IncrementalAlterConfigOpSubtract {
 			edit = config.SubtractFromList

@@ -6,9 +6,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// A quota applies to an "entity": a user, a client id, a pair of both, or an IP address. An entity thus consists of one or two parts.
-// Each part has a name or stands for the default.
-
 // QuotaFilter selects entities by their components: user, client id and address. A nil component matches all entities, or, if
 // Strict is set, only those that lack this component.
 type QuotaFilter struct {

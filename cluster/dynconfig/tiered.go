@@ -44,13 +44,12 @@ func isTieredEntry(e zkmeta.ConfigEntry) bool {
 	return IsTiered(e.Values) && CanBeTiered(e.Entity.Name())
 }
 
-// defaultPolicy is the broker property that a topic inherits if it does not set cleanup.policy.
 const defaultPolicy = "log.cleanup.policy"
 
 // checkTieredTopics refuses a change of a dynamic broker configuration after which tiered topics would inherit compaction. forAll
 // is true if the change is to the defaults for all brokers, and false if it is to this broker's own configuration.
 func (b *BrokerConfigs) checkTieredTopics(ctx context.Context, before, after map[string]string, forAll bool) error {
-	if before[defaultPolicy] == after[defaultPolicy] { // the change does not touch the policy
+	if before[defaultPolicy] == after[defaultPolicy] {
 		return nil
 	}
 	if !strings.Contains(b.policyWith(after, forAll), "compact") {

@@ -19,7 +19,6 @@ type TopicRules struct {
 	parsed   atomic.Pointer[parsedRules]
 }
 
-// parsedRules are the rules of one version of the configuration.
 type parsedRules struct {
 	zxid  int64
 	rules *topicrules.Set

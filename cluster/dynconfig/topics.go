@@ -46,7 +46,6 @@ func TopicConfigs(ctx context.Context, zk *zkmeta.Configs) (map[string]Overrides
 	return overrides, nil
 }
 
-// topicEntries reads the stored configurations of all topics that have one, without validating them.
 func topicEntries(ctx context.Context, zk *zkmeta.Configs) ([]zkmeta.ConfigEntry, error) {
 	entities, err := zk.Entities(ctx, zkmeta.TopicEntities)
 	if err != nil {
@@ -65,7 +64,6 @@ func TopicConfig(ctx context.Context, zk *zkmeta.Configs, topic string) (map[str
 	return overrides.Values, overrides.Err
 }
 
-// checkStored returns an error that wraps ErrUnusable if a configuration cannot be read, or check refuses it.
 func checkStored(e zkmeta.ConfigEntry, check func(values map[string]string) error) error {
 	if e.Err != nil {
 		return fmt.Errorf("%w: %w", ErrUnusable, e.Err)
@@ -76,7 +74,6 @@ func checkStored(e zkmeta.ConfigEntry, check func(values map[string]string) erro
 	return nil
 }
 
-// validatedOverrides validates the stored configuration of a topic, and returns it as Overrides.
 func validatedOverrides(e zkmeta.ConfigEntry) Overrides {
 	if err := checkStored(e, config.CheckTopicValues); err != nil {
 		return Overrides{Err: err, Tiered: isTieredEntry(e)}

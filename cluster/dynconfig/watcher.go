@@ -33,9 +33,9 @@ type WatcherOptions struct {
 	Logger *slog.Logger
 }
 
-// Watcher applies configuration changes without a restart. It follows the notifications in
-// /config/changes. A notification contains only the name of the changed "entity": a topic, broker, user, client id or address.
-// The watcher then reads the entity. It writes the configurations of brokers to Settings, and passes the others to callbacks.
+// Watcher applies configuration changes without a restart. It follows the notifications in /config/changes. A notification
+// contains only the name of the changed entity. The watcher then reads the entity. It writes the configurations of brokers to
+// Settings, and passes the others to callbacks.
 //
 // A configuration that cannot be read, or has an invalid value, is not applied. Using the
 // defaults instead could delete records.
@@ -43,23 +43,22 @@ type Watcher struct {
 	cfg      WatcherOptions
 	zk       *zkmeta.Configs
 	settings *config.Settings
-	listener *zkmeta.Listener // follows the notifications, and calls the methods load and changed (changes.go)
+	listener *zkmeta.Listener
 
 	// Only the listener's callbacks in changes.go use these fields.
-	begun               bool                         // the broker's configuration was read once
-	pending             []zkmeta.ConfigEntity        // the entities that must be read
+	begun               bool
+	pending             []zkmeta.ConfigEntity
 	notified            map[zkmeta.ConfigEntity]bool // the pending entities that a notification has named; only their changes are logged
 	changeLog           *changeLog
-	clients             clientEntities // which users, client ids and addresses have a configuration
-	brokerConfigChanged bool           // the Broker callback must be called
+	clients             clientEntities
+	brokerConfigChanged bool
 
-	mu        sync.Mutex            // guards requested
-	requested []zkmeta.ConfigEntity // the entities that Reload and ReloadAll have asked for
+	mu        sync.Mutex // guards requested
+	requested []zkmeta.ConfigEntity
 
-	reencrypting async.Group // runs reencrypt, which encrypts the broker's passwords in ZooKeeper with a new secret
+	reencrypting async.Group
 }
 
-// retryAfter is the pause after an error in ZooKeeper.
 const retryAfter = time.Second
 
 // NewWatcher validates the options. The caller must pass session events to OnSession.
@@ -95,7 +94,7 @@ func (w *Watcher) request(entities ...zkmeta.ConfigEntity) {
 	w.mu.Lock()
 	w.requested = append(w.requested, entities...)
 	w.mu.Unlock()
-	w.listener.Again() // makes the listener call w.changed, even without a new notification
+	w.listener.Again()
 }
 
 // Start loads the broker's dynamic configuration into Settings, and those of all users,

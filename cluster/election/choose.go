@@ -41,7 +41,6 @@ const (
 	LinksBroken
 )
 
-// String returns a short name for logs.
 func (k Kind) String() string {
 	return [...]string{
 		"created", "offline", "unclean", "preferred", "shutdown", "reassigned", "doubt",
@@ -80,8 +79,8 @@ type Decision struct {
 	Remaining time.Duration
 }
 
-// Choose decides who leads a partition after an event, and which replicas are in its ISR and ELR (eligible leader replicas, KIP-966).
-// It does not change its arguments, and the result shares no mutable memory with them.
+// Choose decides who leads a partition after an event, and which replicas are in its ISR and ELR. It does not change its arguments,
+// and the result shares no mutable memory with them.
 func Choose(p Partition, e Event) Decision {
 	d := p.chooseLeaderAndISR(e)
 	if d.Decided {
@@ -99,8 +98,7 @@ func Choose(p Partition, e Event) Decision {
 	return d
 }
 
-// chooseLeaderAndISR is Choose without the ELR. Its helpers first and firstConnected return the first replica in a list that meets
-// a condition, or zkmeta.NoLeader. firstConnected also avoids brokers with broken links, if it has a choice.
+// chooseLeaderAndISR is Choose without the ELR.
 func (p *Partition) chooseLeaderAndISR(e Event) Decision {
 	switch e.Kind {
 	case Created:
@@ -110,7 +108,7 @@ func (p *Partition) chooseLeaderAndISR(e Event) Decision {
 	case UncleanRequested:
 		return p.forceLeader()
 	case PreferredRequested:
-		preferred := p.Replicas[:min(1, len(p.Replicas))] // the first replica, if there is one
+		preferred := p.Replicas[:min(1, len(p.Replicas))]
 		return p.elect(first(preferred, p.mayLeadAsPreferred), p.State.ISR)
 	case LeaderStopping:
 		stopping := func(id int32) bool { return p.Replica(id).Stopping }
@@ -155,7 +153,6 @@ func (p *Partition) elect(leader int32, isr []int32) Decision {
 	return p.nextEpoch(leader, isr)
 }
 
-// nextEpoch returns a decision for a state with this leader and ISR, and with the next leader epoch.
 func (p *Partition) nextEpoch(leader int32, isr []int32) Decision {
 	next := p.State
 	next.Leader = leader

@@ -10,23 +10,20 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file has the rules for an elected leader that may have lost records, for example in a power failure. Before it
-// leads, that leader compares its log with those of the other replicas. Partition.Logs has the logs of the replicas that
-// have responded, and the leader's own log.
+// This file has the rules for an elected leader that is in doubt. Before it leads, that leader compares its log with those of
+// the other replicas. Partition.Logs has the logs of the replicas that have responded, and the leader's own log.
 //
-// The Doubt of a log says why it may have lost records, and is "proven" if the loss is certain. isTrusted is true for
-// a replica that once acknowledged all committed records, such as a member of the ISR. It may have lost some of them since.
-// If its log has no doubt, it certainly still has them all, and is called "intact".
+// The Doubt of a log says why it may have lost records, and is "proven" if the loss is certain.
 
 // compareLogs decides whether the elected leader leads, another replica does, or the partition waits. The result's Absent lists
 // replicas that have not responded. If its Decided is false, the partition waits for them. Otherwise it goes on without them.
 func (p *Partition) compareLogs() Decision {
 	elected := p.State.Leader
 	refuses := func(id int32) bool { return p.inISR(id) && p.Replica(id).RefusesLogQuery }
-	if other := first(p.Replicas, refuses); other != zkmeta.NoLeader { // some replica refuses
+	if other := first(p.Replicas, refuses); other != zkmeta.NoLeader {
 		// The other replica will never describe its log, because its broker does not allow or support the request. So the logs
 		// cannot be compared. That replica is in sync, and leads in place of the one that may have lost records.
-		return p.elect(other, []int32{other}) // it alone forms the new ISR
+		return p.elect(other, []int32{other})
 	}
 	if intact := lists.Filter(p.Replicas, p.isIntact); len(intact) > 0 {
 		candidates := intact
@@ -72,11 +69,10 @@ func (p *Partition) waitOrGiveUp(responded, absent []int32) Decision {
 		}
 	}
 	d := p.electMostComplete(responded)
-	d.Absent = absent // records that only these replicas have are given up
+	d.Absent = absent
 	return d
 }
 
-// isIntact reports whether a replica certainly has all committed records.
 func (p *Partition) isIntact(id int32) bool {
 	return p.hasResponded(id) && p.isTrusted(id) && p.Logs[id].Doubt == replicastatus.NoDoubt
 }

@@ -7,9 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file has the rules for the ELR (eligible leader replicas, KIP-966): the replicas outside the ISR that still have all committed
-// records.
-
 // highWatermarkIsFrozen reports whether an ISR is too small to commit records, so that the high watermark cannot advance. A commit
 // takes min.insync.replicas members, or all replicas if there are fewer.
 func (p *Partition) highWatermarkIsFrozen(isr, replicas []int32) bool {
@@ -26,7 +23,6 @@ func (p *Partition) nextELR(e Event, next zkmeta.PartitionState) []int32 {
 	if !p.highWatermarkIsFrozen(next.ISR, replicas) {
 		return nil // new records can be committed, which the replicas outside the ISR would lack
 	}
-	// The ELR has the old members of the ELR and the ISR that are still assigned, and are not in the next ISR.
 	var elr []int32
 	for _, id := range slices.Concat(p.State.ELR, p.State.ISR) {
 		if slices.Contains(replicas, id) && !slices.Contains(next.ISR, id) && !slices.Contains(elr, id) {
@@ -36,7 +32,6 @@ func (p *Partition) nextELR(e Event, next zkmeta.PartitionState) []int32 {
 	return elr
 }
 
-// replicasAfter returns the assignment after an event.
 func (p *Partition) replicasAfter(e Event) []int32 {
 	if e.Kind == ReplicasRemoved {
 		return lists.WithoutFunc(p.Replicas, e.Leaves)

@@ -11,7 +11,7 @@ import (
 )
 
 // A leader that may lack committed records must not give their offsets to new records. Consumers that have read the old ones
-// would skip the new ones. So it first appends a "gap": an empty batch that covers those offsets. This file finds its size.
+// would skip the new ones. So it first appends a gap. This file finds its size.
 
 const (
 	// offsetsPerMissedEpoch is the guess if no replica knows how far the partition had come. It applies to each leader epoch
@@ -62,7 +62,6 @@ func FindGap(p Partition, leader int32) Gap {
 	return Gap{From: end.Offset, To: limit, Committed: committed, Cause: p.causeOfLoss(), IsGuess: !isKnown}
 }
 
-// withoutDamagedNumbers returns a copy of logs that has no offset too far beyond end.
 func withoutDamagedNumbers(logs map[int32]logend.Log, end int64) map[int32]logend.Log {
 	isTooFar := func(offset int64) bool { return offset > end && offset-end > maxLostOffsets }
 	logs = maps.Clone(logs)
@@ -88,7 +87,6 @@ func (p *Partition) guessLostOffsets(lastEpoch int32) int64 {
 	return (int64(missedEpochs) + ofEarlierLeaders) * offsetsPerMissedEpoch
 }
 
-// highestCommitted returns the highest high watermark that a replica knows.
 func (p *Partition) highestCommitted() (committed int64) {
 	for _, log := range p.Logs {
 		committed = max(committed, log.Committed)

@@ -11,13 +11,13 @@ import (
 //
 //   - A replica is "offline" if its log directory does not work, or if its broker is gone.
 //   - It is "unregistered" if its broker is gone from ZooKeeper.
-//   - It is "evicted" if the other brokers have removed that registration before the ZooKeeper session expired, because they
-//     suspect that the broker has failed. They may be wrong.
+//   - It is "evicted" if the other brokers have ended that registration, because they suspect that the broker has failed. They
+//     may be wrong.
 
 // staysInISR reports whether an offline member stays in the ISR under the given leader, which may be zkmeta.NoLeader.
 //
-// An evicted member stays if the ISR would be too small without it, because a wrong suspicion must not make records less
-// safe. An unregistered member stays while the leader may lack records, because the member may have the only copy of them.
+// An evicted member stays if the ISR would be too small without it, because a wrong suspicion must not make records less safe.
+// An unregistered member stays while the leader may lack records, because the member may be the only replica that has them.
 func (p *Partition) staysInISR(leader, member int32) bool {
 	if p.isEvicted(member) && !p.enoughWithoutEvicted() {
 		return true
@@ -30,7 +30,7 @@ func (p *Partition) isEvicted(id int32) bool { return p.Replica(id).Evicted }
 // enoughWithoutEvicted reports whether the ISR can do without its evicted members. That takes min.insync.replicas other members,
 // and at least two.
 func (p *Partition) enoughWithoutEvicted() bool {
-	remaining := lists.Filter(p.State.ISR, p.available) // online and not about to stop; an evicted member is offline
+	remaining := lists.Filter(p.State.ISR, p.available)
 	return EnoughReplicas(len(remaining), p.MinInSync)
 }
 
@@ -44,14 +44,13 @@ func (p *Partition) mayLackRecords(candidate int32) bool {
 		return false // no loss is suspected, so a successor from the ISR is trusted as in any ordinary election
 	}
 	if candidate == p.State.Leader {
-		return true // the present leader is not confirmed
+		return true
 	}
 	// A successor cannot have lost records if its broker has run without interruption since the ISR was written. NoLeader has no
 	// broker, so the result for it is true.
 	return !p.Replica(candidate).Uninterrupted
 }
 
-// removeOffline takes the replicas that have just gone offline out of the ISR, as far as that is safe.
 func (p *Partition) removeOffline(wentOffline func(int32) bool) Decision {
 	stays := func(id int32) bool { return !wentOffline(id) || p.staysInISR(p.State.Leader, id) }
 	isr := lists.Filter(p.State.ISR, stays)

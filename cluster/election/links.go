@@ -7,13 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file has the rules for broken network links between registered brokers. docs/design/failover.md has their reasons.
-// The rules use these states of a replica's broker:
-//
-//   - available: it is online, and not shutting down.
-//   - Demoted: it has broken links, and should give up its leaderships.
-//   - Unreachable: it is demoted, and does not get the controller's requests either.
-//   - Down: it is unreachable, and probably serves no client either.
+// This file has the rules for broken links between registered brokers. docs/design/failover.md has their reasons.
 
 // EnoughReplicas reports whether a partition can go on with inSync replicas, if it drops a replica that seems to have failed.
 // At least two must remain, because the replica may in fact work, and such a mistake must not leave records on a single broker.
@@ -47,7 +41,7 @@ func (p *Partition) avoidBrokenLinks() Decision {
 	return p.nextEpoch(leader, isr)
 }
 
-// workingISR returns the members of the ISR that can copy from a leader, and that leader.
+// workingISR returns the members of the ISR that can fetch from a leader, and that leader.
 func (p *Partition) workingISR(leader int32) []int32 {
 	return lists.Filter(p.State.ISR, func(id int32) bool { return p.Replica(id).Online && !p.Links.IsBroken(leader, id) })
 }
@@ -86,9 +80,9 @@ func (p *Partition) leadsBetter(successor int32) bool {
 	case leader.Down:
 		return true // any successor is better than a leader that serves no client
 	case !p.canCommitAfterCatchUp(successor):
-		return false // the successor could not commit records
+		return false
 	case !p.canCommitAfterCatchUp(p.State.Leader):
-		return true // only the successor can commit records
+		return true
 	}
 	// Both can commit records, so only a demotion is a reason to move.
 	return leader.Demoted && !p.Replica(successor).Demoted

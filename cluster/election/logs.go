@@ -11,8 +11,6 @@ import (
 // This file finds the most complete log. The length alone does not decide, because a log can end with records that were
 // never committed. The last leader epoch alone does not decide either: a leader can commit the records of earlier epochs
 // without writing a record in its own epoch.
-//
-// Two logs "fork" if they have different records from some offset on.
 
 func (p *Partition) hasResponded(id int32) bool {
 	_, responded := p.Logs[id]
@@ -23,8 +21,6 @@ func (p *Partition) hasResponded(id int32) bool {
 // candidate. Of equal logs it returns the first.
 func (p *Partition) mostComplete(candidates []int32) int32 {
 	candidates = p.withoutIncredible(candidates)
-	// A trusted replica has acknowledged all committed records. That is true of the members of the ISR. It is also true of the
-	// eligible leader replicas (ELR) while the ISR is too small to commit further records.
 	trusted := lists.Filter(candidates, p.isTrusted)
 	best := zkmeta.NoLeader
 	for _, id := range candidates {

@@ -8,9 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file has the rules for partitions without a leader. A replica is "available" if it is online and not shutting down.
-// firstConnected returns the first replica that fits, and prefers brokers whose network links work. An empty Decision changes
-// nothing.
+// This file has the rules for partitions without a leader.
 
 // replaceLeader elects the first available member of the ISR. It elects a replica outside the ISR in only two cases: the topic
 // allows unclean elections, or the partition's state was restored from a backup, which leaves the ISR empty.
@@ -20,8 +18,7 @@ func (p *Partition) replaceLeader() Decision {
 	case leader != zkmeta.NoLeader:
 		return p.electFromISR(leader)
 	case p.Unclean && !slices.ContainsFunc(p.State.ISR, p.isEvicted):
-		// An evicted broker was declared dead by other brokers, but still has its ZooKeeper session. That may be a mistake, so an
-		// evicted member of the ISR prevents an unclean election.
+		// An eviction may be a mistake, so an evicted member of the ISR prevents an unclean election.
 		return p.electOutsideISR()
 	case replicastatus.IsRestored(p.State.ISR):
 		return p.electRestored()
@@ -41,7 +38,7 @@ func (p *Partition) electRebootedFromELR() Decision {
 		return Decision{}
 	}
 	leader := first(eligible, func(id int32) bool { return p.Logs[id].AfterReboot })
-	if leader == zkmeta.NoLeader { // none has described its log yet
+	if leader == zkmeta.NoLeader {
 		return Decision{NeedsLogs: true}
 	}
 	return p.elect(leader, append(slices.Clone(p.State.ISR), leader))
@@ -88,7 +85,7 @@ func (p *Partition) electOutsideISR() Decision {
 		return Decision{}
 	}
 	if len(candidates) > 1 && p.Logs == nil {
-		return Decision{NeedsLogs: true} // the caller asks the replicas for their logs, and tries again
+		return Decision{NeedsLogs: true}
 	}
 	// An intact replica comes first, so that it wins among equal logs. It needs no gap. One that vouches is next: it need not guess its gap.
 	responded := lists.Filter(candidates, p.hasResponded)
@@ -96,7 +93,7 @@ func (p *Partition) electOutsideISR() Decision {
 	if leader == zkmeta.NoLeader { // no candidate has reported its log, so a member of the ISR is the best guess
 		leader = first(candidates, p.inISR)
 	}
-	if leader == zkmeta.NoLeader { // no candidate is in the ISR either
+	if leader == zkmeta.NoLeader {
 		leader = candidates[0]
 	}
 	d := p.elect(leader, []int32{leader})

@@ -1,12 +1,24 @@
-// Package election chooses the leader, the ISR and the ELR (eligible leader replicas) of a partition. [Choose] is the only
-// place that does so. It is a pure function: a partition and an event go in, and a decision comes out.
-// docs/design/elections.md has the reasons for its rules, and testdata has a scenario for each.
+// Package election chooses the leader, the ISR and the ELR of a partition. [Choose] is the only place that does so. It is a pure
+// function: a partition and an event go in, and a decision comes out. docs/design/elections.md has the reasons for its rules, and
+// testdata has a scenario for each.
 //
-// The controller calls it for every change of a partition's state. An elected replica that may have lost records calls it
-// before it leads.
+// The controller calls it for every change of a partition's state. An elected replica that may have lost records calls it before it
+// leads.
 //
-// The rules also consider the results of package failover, in which brokers probe the network links between them. They can "evict" a
-// broker that is silent: they delete its registration in ZooKeeper, without waiting for its session to expire.
+// Package failover defines the words of fail-over, such as link, evict and demote. These are the words of elections:
+//
+//   - The ELR (eligible leader replicas, KIP-966) has the replicas outside the ISR that still have all committed records.
+//   - A clean election chooses a replica that has had all committed records. An unclean election chooses any live replica, and gives
+//     up the records that it lacks.
+//   - A replica is complete if it has all committed records. Of several incomplete ones, the most complete has the most of them.
+//   - A replica is in doubt if it may have lost records, for example in a power failure. If it is elected, it waits: it compares its
+//     log with the others before it leads.
+//   - A replica is trusted if it once acknowledged all committed records, as the members of the ISR and the ELR have. It is intact
+//     if it is also not in doubt, and so is certainly complete.
+//   - A replica is available if it is online, and its broker is not shutting down.
+//   - A loss is a range of offsets whose committed records may be gone. The leader covers it with a gap, an empty batch, so that no
+//     new record gets these offsets.
+//   - Two logs fork if they have different records from some offset on.
 package election
 
 import (
@@ -24,8 +36,8 @@ type Partition struct {
 	Replicas []int32 // in order of preference
 	// Replica describes a replica. It is also called for members of the ISR that are not in Replicas.
 	Replica      func(id int32) Replica
-	LeaderStatus LeaderStatus  // of the present leader, State.Leader
-	Links        cluster.Links // the network links between brokers that are broken
+	LeaderStatus LeaderStatus // of the present leader, State.Leader
+	Links        cluster.Links
 
 	MinInSync int  // min.insync.replicas, or 0 if it is unknown
 	Unclean   bool // unclean.leader.election.enable

@@ -8,7 +8,7 @@ import (
 )
 
 // A log that was "set back" to an older state has the doubt Outdated. It may have led before anybody noticed that. So other replicas
-// may have copied it, and have joined the ISR without the records that it lacks. This file has the rules for that case.
+// may have replicated it, and have joined the ISR without the records that it lacks. This file has the rules for that case.
 
 // LacksCommitted reports whether log a lacks committed records of log b, and from which offset on. It is false if a has committed
 // other records in their place, because one of the two must then give up its records anyway.

@@ -13,9 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// Agent runs fail-over in one broker. The brokers that take part ("members") probe each other, and evict a failed one by deleting its
-// registration. A state machine makes all decisions, and the Agent connects it to the clock, the network and ZooKeeper. An Agent is
-// safe for concurrent use.
+// Agent runs fail-over in one broker. An Agent is safe for concurrent use.
 //
 // One goroutine ticks the state machine and applies its state to the host. A second one reads and writes ZooKeeper (see
 // writer). Each peer has a further goroutine that sends probes (see prober). A goroutine that blocks thus delays no other.
@@ -24,21 +22,20 @@ type Agent struct {
 	host    Host
 	began   time.Time
 	running async.Group
-	wake    chan struct{} // triggers a tick at once
+	wake    chan struct{}
 	writer  writer
 	events  eventLog
 
 	// Only the tick goroutine uses these two fields.
-	reported         cluster.LinkReport // the last report that was passed to the controller
-	lastTrafficCheck machine.Time       // when addTraffic last looked for stalled requests
+	reported         cluster.LinkReport
+	lastTrafficCheck machine.Time // when addTraffic last looked for stalled requests
 
-	// While the other brokers may be replacing this one, it must not acknowledge a record that no other replica has. Responses to its
-	// probes, or a read of ZooKeeper, "confirm" the broker for a short time. While the broker is unconfirmed, produce requests with
-	// acks=1 are held back.
+	// While the other brokers may be replacing this one, it must not acknowledge a record that no other replica has. While the broker
+	// is unconfirmed, produce requests with acks=1 are held back.
 	confirmedUntil  atomic.Int64 // a lock-free copy of Machine.ConfirmedUntil
 	mustReleaseAcks atomic.Bool  // the broker has been confirmed again, so the next tick completes those requests
 
-	restriction atomic.Int32 // unrestricted, openToBrokersOnly or closedToAll; see listeners.go
+	restriction atomic.Int32
 	// newestRole is the last entry of LeaderAndIsr that the broker has got. Metadata requests wait until the metadata cache shows it.
 	newestRole atomic.Pointer[role]
 
@@ -71,7 +68,6 @@ func (a *Agent) Start(host Host) {
 	a.running.Go(a.writer.run)
 }
 
-// leaveTimeout limits how long a stop waits for ZooKeeper.
 const leaveTimeout = 2 * time.Second
 
 // Stop ends the membership, so that the broker is not evicted when it closes its listeners.
@@ -141,7 +137,7 @@ func (a *Agent) withMachine(use func(now machine.Time)) {
 		async.Signal(a.wake)
 	}
 	// The writer has two jobs: it passes a changed membership on to the host, and it makes the state machine's next write to ZooKeeper.
-	if m.IsMember() != wasMember || m.Next() != nil { // Next returns that write, if one is due
+	if m.IsMember() != wasMember || m.Next() != nil {
 		async.Signal(a.writer.wake)
 	}
 	if a.changed != nil {
@@ -150,10 +146,9 @@ func (a *Agent) withMachine(use func(now machine.Time)) {
 	}
 }
 
-// publishConfirmation stores the time until which this broker is confirmed.
 func (a *Agent) publishConfirmation(now, until machine.Time) {
 	oldUntil := machine.Time(a.confirmedUntil.Swap(int64(until)))
-	if oldUntil < now && until >= now { // the broker was unconfirmed, and is now confirmed again
+	if oldUntil < now && until >= now {
 		a.mustReleaseAcks.Store(true)
 		async.Signal(a.wake)
 	}

@@ -28,8 +28,8 @@ type Config struct {
 }
 
 // Host is the broker in which an agent runs. If the other brokers end its registration while it is still running, it comes back in
-// steps. The agent calls Withdraw, Listen and Register. It waits until the controller has sent the broker's "roles", which say which
-// partitions it leads and follows. Then it calls Open.
+// steps. The agent calls Withdraw, Listen and Register. It waits until the controller has sent the broker's roles. Then it calls
+// Open.
 type Host interface {
 	// Withdraw stops listening, and resets all connections.
 	Withdraw()

@@ -8,8 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// eventLog logs what has changed from one Status of fail-over to the next. In fail-over, the brokers probe each other. A broker
-// "suspects" another whose probes fail, and votes against it. Enough votes can "evict" the suspect: its registration is deleted.
+// eventLog logs what has changed from one Status of fail-over to the next.
 //
 // Only the Agent's tick goroutine calls eventLog, and does so without the agent's lock: a log that blocks must not delay the
 // responses to probes.
@@ -33,8 +32,8 @@ func (l *eventLog) logChanges(now Status, listenErr error) {
 			"timeout", now.Timeout)
 	}
 	l.logSuspicions(before, now)
-	// A Membership has the brokers and evictions that were read from ZooKeeper, and the session of that read. The evictions in the
-	// first read are old, and are not logged. A Membership is immutable, so only a new pointer can bring new evictions.
+	// The evictions in the first read are old, and are not logged. A Membership is immutable, so only a new pointer can bring new
+	// evictions.
 	hadReadZooKeeper := before.Membership != nil && before.Membership.Session != 0 // it is nil only before the first call
 	if hadReadZooKeeper && before.Membership != now.Membership {
 		l.logEvictions(before.Membership.Evictions, now.Membership.Evictions)
@@ -46,7 +45,7 @@ func (l *eventLog) logChanges(now Status, listenErr error) {
 		reason = err.Error()
 	}
 	switch {
-	case reason == l.reason: // nothing has changed
+	case reason == l.reason:
 	case reason == "":
 		l.logger.Info("this broker serves clients again")
 	default:
@@ -55,7 +54,6 @@ func (l *eventLog) logChanges(now Status, listenErr error) {
 	l.reason = reason
 }
 
-// logSuspicions logs the brokers that this broker has begun or ceased to suspect.
 func (l *eventLog) logSuspicions(before, now Status) {
 	suspects := func(s Status, suspect zkmeta.MemberID) bool {
 		return slices.ContainsFunc(s.Unreachable, func(v zkmeta.Vote) bool { return v.Suspect == suspect })

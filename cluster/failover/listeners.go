@@ -9,7 +9,7 @@ import (
 
 // This file opens and closes the listeners of the host, which is this broker, as the fail-over state machine requires. A broker
 // that the others may have replaced closes its listeners. It comes back in two steps: it opens for brokers, so that the controller
-// can send its "roles" (the partitions that it leads and follows), and then it opens for clients.
+// can send its roles, and then it opens for clients.
 
 // The values of Agent.restriction, from the weakest to the strongest. The field has no meaning before Ready.
 const (
@@ -24,7 +24,7 @@ func (a *Agent) Ready() {
 	hasController := a.cfg.View.Snapshot().ControllerID() >= 0
 	a.withMachine(func(now machine.Time) {
 		a.machine.Ready(now, hasController)
-		if a.machine.State() == machine.Registered { // the state in which a broker waits for its roles
+		if a.machine.State() == machine.Registered {
 			a.restriction.Store(openToBrokersOnly)
 			return
 		}
@@ -38,9 +38,9 @@ func (a *Agent) adjustListeners(ctx context.Context, state machine.State) error 
 	switch state {
 	case machine.Starting:
 		return nil // Ready decides
-	case machine.Isolated, machine.Fenced: // the broker is cut off from the cluster, or its registration has ended
+	case machine.Isolated, machine.Fenced:
 		wanted = closedToAll
-	case machine.Returning, machine.Registered: // the broker registers again, or waits for its roles
+	case machine.Returning, machine.Registered:
 		wanted = openToBrokersOnly
 	}
 	// The host cannot close for clients alone. To become more restricted, it closes completely, and the next step opens it for

@@ -15,8 +15,7 @@ import (
 // A client asks for metadata as soon as its leader fails. If the response still names that leader, the client backs off,
 // and franz-go does so for five seconds. It is faster to delay the response until there are new leaders.
 //
-// Each broker probes a few others, its neighbours, and stores a vote in ZooKeeper against one that stops responding. The state
-// machine a.machine thus knows which brokers may just have failed. These are "in doubt".
+// The state machine knows which brokers may just have failed: these are in doubt.
 //
 // A client can notice a crash a moment before the brokers do. In a small cluster, all other brokers are neighbours. There, some requests
 // wait for one probe to each of them although no failure is known. That is a "check".
@@ -28,7 +27,6 @@ const (
 	voteDelay = 50 * time.Millisecond
 )
 
-// role says that the controller has made this broker the leader or a follower of a partition, in this leader epoch.
 type role struct {
 	partition  protocol.TopicPartition
 	epoch      int32
@@ -46,7 +44,7 @@ func (a *Agent) OnRole(tp protocol.TopicPartition, leaderEpoch int32) {
 func (a *Agent) MetadataWait() func(context.Context) {
 	a.mu.Lock()
 	now := a.now()
-	isProbing := len(a.probers) > 0 // fail-over is on, and there are other brokers
+	isProbing := len(a.probers) > 0
 	anyInDoubt := len(a.machine.InDoubt(now)) > 0
 	isSmallCluster := a.machine.WatchesAll()
 	isTimeForCheck := a.startOrJoinCheck(now) // only keeps the time; awaitMetadata has the probes sent
@@ -58,7 +56,7 @@ func (a *Agent) MetadataWait() func(context.Context) {
 		return a.awaitMetadata
 	case isSmallCluster && isTimeForCheck:
 		return a.awaitMetadata
-	case a.hasNewerRole(a.cfg.View.Snapshot()): // the metadata cache is behind
+	case a.hasNewerRole(a.cfg.View.Snapshot()):
 		return a.awaitMetadata
 	case !isSmallCluster && time.Since(a.cfg.Replicas.LastFetchFailure()) < voteDelay:
 		// This broker has just failed to fetch from a leader, which may have crashed. If that leader is no neighbour, this broker
@@ -107,7 +105,6 @@ func (a *Agent) awaitMetadata(ctx context.Context) {
 	_, _ = a.cfg.View.Wait(ctx, func(s *cluster.Snapshot) bool { return !a.hasNewerRole(s) })
 }
 
-// hasNewerRole reports whether this broker has just got a role that a snapshot does not show yet.
 func (a *Agent) hasNewerRole(s *cluster.Snapshot) bool {
 	r := a.newestRole.Load()
 	if r == nil || time.Since(r.receivedAt) >= maxMetadataWait {

@@ -8,9 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// Brokers probe each other, and vote against a broker that does not respond. The evidence of a vote says how the probes failed.
-// With enough votes the broker is evicted: its registration in ZooKeeper is deleted before its session ends.
-
 // WriteMetrics writes all metrics of fail-over.
 func (a *Agent) WriteMetrics(w *metrics.Writer) {
 	w.Counter("gracchus_failover_evictions_total", "Evictions of any broker that this broker has seen since its start.",

@@ -9,9 +9,9 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// A probe is a small request with which one broker checks that another is alive. It has the cluster id, the receiver's broker
-// id, and the sender's broker id and epoch. The response is one byte of flags, a machine.Response, which comes from the
-// fail-over state machine. Both sides ignore further bytes, which a later release may add.
+// A probe has the cluster id, the receiver's broker id, and the sender's broker id and epoch. The response is one byte of
+// flags, a machine.Response, which comes from the fail-over state machine. Both sides ignore further bytes, which a later
+// release may add.
 
 const probeSenderSize = 4 + 8 // the sender's broker id and epoch
 
@@ -34,7 +34,7 @@ func (a *Agent) Respond(probe []byte) []byte {
 	}
 	a.mu.Lock()
 	response := a.machine.Respond(a.now(), zkmeta.MemberID{Broker: wire.Int32(sender), Epoch: wire.Int64(sender[4:])})
-	maybeFailed := a.machine.InDoubt(a.now()) // the brokers that may just have failed
+	maybeFailed := a.machine.InDoubt(a.now())
 	a.mu.Unlock()
 	// If this broker's metadata names one of them as a leader that another replica can replace, it is probably out of date.
 	if slices.ContainsFunc(maybeFailed, a.cfg.View.Snapshot().HasMovableLeadership) {

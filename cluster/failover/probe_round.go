@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// A broker's metadata is "stale" if it names a leader that is probably about to be replaced. Each broker probes a few others, its
-// neighbours, and each response says whether that neighbour's metadata is stale. A "round" is one probe to each neighbour.
+// A broker's metadata is "stale" if it names a leader that is probably about to be replaced. Each response to a probe says
+// whether the responder's metadata is stale. A "round" is one probe to each neighbour.
 
 // roundFindsStale waits for a round of probes, and reports whether this broker or a neighbour has stale metadata.
 // Concurrent callers share the probes.
@@ -20,7 +20,7 @@ func (a *Agent) roundFindsStale(ctx context.Context) bool {
 	round := a.roundSince(began)
 	for _, id := range round.pending {
 		if p := a.probers[id]; p != nil {
-			async.Signal(p.due) // makes the prober send its next probe at once
+			async.Signal(p.due)
 		}
 	}
 	a.mu.Unlock()
@@ -39,12 +39,11 @@ func (a *Agent) roundFindsStale(ctx context.Context) bool {
 	return false
 }
 
-// roundProgress says how far a round of probes has come.
 type roundProgress struct {
-	pending          []zkmeta.MemberID // the neighbours that have not responded yet
+	pending          []zkmeta.MemberID
 	neighbourIsStale bool
-	brokersInDoubt   []int32       // the brokers that may just have failed
-	changed          chan struct{} // closed after the state machine's next input, such as the response to a probe
+	brokersInDoubt   []int32
+	changed          chan struct{}
 }
 
 // roundSince returns the progress of the round that started at began. The caller holds a.mu.

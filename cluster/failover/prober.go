@@ -16,8 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file sends the probes with which a broker checks that its peers, the other brokers, are alive. The Agent's state machine
-// decides when a probe is due, and judges the results. The "timeout" is gracchus.failover.timeout.ms.
+// This file sends the probes. The Agent's state machine decides when a probe is due, and judges the results.
 //
 // A failure is "inconclusive" if it does not show that the peer is down: for example, authentication has failed.
 
@@ -64,11 +63,11 @@ func (a *Agent) probeAll() {
 
 // run connects to the peer again and again, and reports each failure to the state machine.
 func (p *prober) run(ctx context.Context) {
-	inconclusive := 0 // the number of inconclusive attempts in a row
+	inconclusive := 0
 	for {
 		endpoint, timeout := p.target()
 		worked, err := p.useConnection(ctx, endpoint, connectionTimeouts*timeout)
-		if err == nil || ctx.Err() != nil { // the broker is no peer any more, or the agent stops
+		if err == nil || ctx.Err() != nil {
 			return
 		}
 		failure := classify(err)
@@ -92,7 +91,7 @@ func (p *prober) run(ctx context.Context) {
 		if worked {
 			continue
 		}
-		if !p.wait(ctx, nil) { // there is no connection to watch, so this waits only for the next probe
+		if !p.wait(ctx, nil) {
 			return
 		}
 	}
@@ -108,7 +107,6 @@ func (p *prober) report(failure machine.Failure) {
 	})
 }
 
-// target returns the peer's current address and the timeout.
 func (p *prober) target() (cluster.Endpoint, time.Duration) {
 	a := p.agent
 	a.mu.Lock()
@@ -138,7 +136,7 @@ func (p *prober) useConnection(ctx context.Context, endpoint cluster.Endpoint, m
 		if err != nil {
 			return worked, err
 		}
-		if len(response) == 0 { // a real response is one byte of flags
+		if len(response) == 0 {
 			return worked, errWrongBroker
 		}
 		worked = true

@@ -10,10 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// Each broker has an Agent, which watches its links to the other brokers. A broker that cannot reach another one stores a
-// "vote" against it in ZooKeeper, and votes can end that broker's registration. A broker without a registration is "fenced":
-// it serves no clients until it has registered again, and the controller has sent it its roles (leader or follower).
-
 // Status is what an agent knows at one moment.
 type Status struct {
 	On          bool               // fail-over is on
@@ -60,7 +56,6 @@ func (s Status) NotServing() error {
 	case s.state == machine.Returning:
 		return errors.New(ended + "; it registers again")
 	}
-	// The only remaining state is Fenced.
 	switch {
 	case len(s.Unreachable) > 0:
 		return fmt.Errorf("%s; %s", ended, describe(s.Unreachable))
@@ -70,7 +65,6 @@ func (s Status) NotServing() error {
 	return errors.New(ended + "; it registers again when it reaches ZooKeeper, and the controller or a majority of the brokers")
 }
 
-// describe returns the broken links of the first few votes as text, and counts the rest.
 func describe(votes []zkmeta.Vote) string {
 	const most = 6
 	var texts []string

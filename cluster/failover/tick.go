@@ -8,8 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/failover/internal/machine"
 )
 
-// This file has the goroutine that drives the state machine of fail-over, which finds failed brokers by probing them.
-
 // run calls tick at each interval, and whenever it is woken. A broker that is alone in its cluster has no interval.
 func (a *Agent) run(ctx context.Context) {
 	timer := time.NewTimer(0)
@@ -51,9 +49,8 @@ func (a *Agent) tick(ctx context.Context) (interval time.Duration) {
 	return out.interval
 }
 
-// tickOutput is what the state machine says after a tick.
 type tickOutput struct {
-	interval      time.Duration // until the next tick
+	interval      time.Duration
 	status        Status
 	brokenLinks   cluster.Links      // between any two brokers; for the leaders of partitions
 	silentBrokers []int32            // those that leave this broker's own probes without a response
@@ -61,7 +58,6 @@ type tickOutput struct {
 	hasReport     bool               // otherwise the last report stays in force
 }
 
-// tickMachine passes a tick to the state machine, and triggers the probes that are due.
 func (a *Agent) tickMachine(t machine.Tick) (out tickOutput) {
 	a.withMachine(func(now machine.Time) {
 		a.machine.Tick(now, t)
@@ -75,12 +71,11 @@ func (a *Agent) tickMachine(t machine.Tick) (out tickOutput) {
 	return out
 }
 
-// tickInput collects what the state machine learns with a tick.
 func (a *Agent) tickInput() machine.Tick {
 	t := machine.Tick{Timeout: a.cfg.Settings.Broker().FailoverTimeout}
 	t.ZooKeeper = a.writer.zooKeeperState(t.Timeout)
 	a.addTraffic(&t)
-	if a.restriction.Load() == openToBrokersOnly { // the broker waits for the controller's LeaderAndIsr request
+	if a.restriction.Load() == openToBrokersOnly {
 		t.RolesEpoch = a.host.RolesEpoch()
 	}
 	return t

@@ -13,12 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// This file connects the state machine of fail-over with ZooKeeper. The "membership" is all that ZooKeeper holds about fail-over:
-// the brokers that take part ("members"), their votes against members that they cannot reach, and the evictions. An eviction
-// deletes a broker's registration. The evicted broker closes its listeners, and later registers again. A member is one
-// registration of a broker, with its broker epoch. So a broker that has registered again joins as a new member.
+// This file connects the state machine of fail-over with ZooKeeper. A broker that has registered again joins as a new member.
 
-// The pauses before the next attempt.
 const (
 	conflictBackoff = 10 * time.Millisecond // after a write that failed because the membership had changed
 	errorBackoff    = time.Second           // after other errors
@@ -31,15 +27,14 @@ type writer struct {
 	zk       *zkmeta.Client
 	reader   *zkmeta.MembershipReader
 	wake     chan struct{}
-	errors   loglimit.Limit     // limits the rate of log lines about errors
+	errors   loglimit.Limit
 	observed *zkmeta.Membership // the membership that the state machine was given last
 
-	outdated           atomic.Bool                // the membership must be read
+	outdated           atomic.Bool
 	currentStep        atomic.Pointer[writerStep] // nil between steps
 	stepOfServerChange *writerStep                // the step during which changeServer last moved to another ZooKeeper server
 }
 
-// writerStep stands for one call of writer.step.
 type writerStep struct{ beganAt time.Time }
 
 func (w *writer) init(a *Agent) {
@@ -87,7 +82,6 @@ func (w *writer) run(ctx context.Context) {
 	}
 }
 
-// step reads the membership if that is needed, and does one write.
 func (w *writer) step(ctx context.Context) error {
 	a, m := w.agent, w.agent.machine
 	if w.outdated.Swap(false) {
@@ -96,7 +90,7 @@ func (w *writer) step(ctx context.Context) error {
 		}
 	}
 	a.mu.Lock()
-	next := m.Next() // the write that the state machine asks for, or nil
+	next := m.Next()
 	self := m.Self()
 	isMember := m.IsMember()
 	membership := m.Membership()
@@ -109,16 +103,16 @@ func (w *writer) step(ctx context.Context) error {
 		return nil
 	}
 	if next != nil {
-		w.requestRead() // the next step reads the result of this write
+		w.requestRead()
 	}
 	switch next := next.(type) {
-	case machine.Join: // become a member
+	case machine.Join:
 		return w.zk.Members.Join(ctx, membership, self)
-	case machine.Remove: // fail-over was turned off: delete all member znodes of this broker
+	case machine.Remove:
 		return w.zk.Members.Remove(ctx, membership, self.Broker)
 	case machine.Vote:
 		return w.zk.Members.Vote(ctx, membership, zkmeta.Vote(next))
-	case machine.Withdraw: // delete a vote of this broker
+	case machine.Withdraw:
 		return w.zk.Members.Withdraw(ctx, membership, zkmeta.Vote(next))
 	case machine.Evict:
 		return w.zk.Members.Evict(ctx, membership, zkmeta.Eviction(next))
@@ -126,7 +120,7 @@ func (w *writer) step(ctx context.Context) error {
 		return w.replaceController(ctx, membership, next.Votes)
 	case machine.Register:
 		return w.register(ctx, membership.Session, self)
-	case machine.Confirm: // the one operation that changes nothing in ZooKeeper
+	case machine.Confirm:
 		return w.confirm(ctx, next)
 	}
 	return nil

@@ -1,4 +1,4 @@
-// Package feature lists the features that work only while every broker of a cluster has them.
+// Package feature lists the features. A feature is a named capability that works only while every broker of a cluster has it.
 //
 // To add a feature, add a row to the table. Each broker then registers its supported levels in ZooKeeper, and the brokers
 // agree on one level. ApiVersions tells clients the supported levels and the agreed one.

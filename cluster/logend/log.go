@@ -10,9 +10,6 @@ import (
 )
 
 // Log describes a replica's log for an election. Kafka and earlier releases of Gracchus send only the End.
-//
-// A replica is "in doubt" if its log may have lost records, for example because its host has rebooted without a clean stop. If such
-// a replica is elected, it "waits" before it leads, because other replicas may have the lost records.
 type Log struct {
 	End End
 	// Doubt says why the log may have lost records. It is Rebooted if the broker has sent only the End, because nothing then
@@ -45,7 +42,6 @@ type EpochStart struct {
 // MaxEpochs is the number of leader epochs that a Log describes.
 const MaxEpochs = 32
 
-// onlyEnd returns the Log of a replica whose broker has sent no details.
 func onlyEnd(end End) Log { return Log{End: end, Doubt: replicastatus.Rebooted} }
 
 // Fork returns an offset from which two logs certainly have different records. At that offset, one log begins a later
@@ -53,7 +49,7 @@ func onlyEnd(end End) Log { return Log{End: end, Doubt: replicastatus.Rebooted} 
 // For example, if one log ends at offset 20 in epoch 3, and the other begins epoch 4 at offset 15, they fork at 15.
 //
 // Fork does not compare the first offsets of the same epoch in the two logs, because a difference there proves no fork.
-// Compaction may have removed the first records of the epoch before one of the replicas copied them.
+// Compaction may have removed the first records of the epoch before one of the replicas fetched them.
 func Fork(a, b Log) (offset int64, found bool) {
 	older, newer := a, b
 	if a.End.Epoch > b.End.Epoch {
@@ -93,7 +89,7 @@ func (l Log) encodeDetails() []byte {
 	field = wire.AppendInt64(field, l.Committed)
 	field = wire.AppendBool(field, l.Waits)
 	field = wire.AppendInt64(field, l.Waited.Milliseconds())
-	field = wire.AppendArrayLen(field, len(l.Epochs), true) // true: the compact encoding
+	field = wire.AppendArrayLen(field, len(l.Epochs), true)
 	for _, start := range l.Epochs {
 		field = wire.AppendInt32(field, start.Epoch)
 		field = wire.AppendInt64(field, start.Offset)
@@ -121,7 +117,7 @@ func readLog(p *kmsg.OffsetForLeaderEpochResponseTopicPartition) Log {
 		return onlyEnd(end)
 	}
 	log.HasFutureEpoch = hasFutureEpoch
-	r := wire.NewReader(loss, true) // true: the compact encoding
+	r := wire.NewReader(loss, true)
 	log.Limit = r.Int64()
 	log.AfterReboot = r.Bool()
 	if r.Failed() && log.Doubt.Proven() { // the broker stores no offset limits
@@ -131,8 +127,8 @@ func readLog(p *kmsg.OffsetForLeaderEpochResponseTopicPartition) Log {
 }
 
 func decodeDetails(end End, field []byte) (Log, bool) {
-	const epochSize = 4 + 8          // the bytes of one EpochStart
-	r := wire.NewReader(field, true) // true: the compact encoding
+	const epochSize = 4 + 8
+	r := wire.NewReader(field, true)
 	log := Log{End: end}
 	log.Doubt = replicastatus.Doubt(r.Int8())
 	log.Committed = r.Int64()

@@ -1,5 +1,5 @@
-// Package logend asks brokers where the logs of their replicas end. After a power failure or the loss of a disk, this
-// shows which replica has the most records, whether or not it is the leader.
+// Package logend asks brokers where the logs of their replicas end. After a power failure or the loss of a disk, this shows which
+// replica has the most records, whether or not it is the leader. Package election defines the words, such as in doubt and wait.
 //
 // It first asks with OffsetForLeaderEpoch, to which Gracchus responds with the end offset and the epoch of the last record. Kafka
 // and earlier releases of Gracchus give no such answer. They are then asked with ListOffsets, which gives only the offset.
@@ -55,7 +55,6 @@ type Response struct {
 	Err error
 }
 
-// chunk is the maximum number of partitions in one request.
 const chunk = 1000
 
 // Ask asks a broker for the log ends of its replicas. The result contains all partitions,
@@ -70,7 +69,6 @@ func Ask(ctx context.Context, s peer.Sender, to peer.Target,
 			return nil, fmt.Errorf("ask broker %d where its logs end: %w", to.Broker, err)
 		}
 		readEpochs(resp.(*kmsg.OffsetForLeaderEpochResponse), responses)
-		// OffsetForLeaderEpoch gave no result for these partitions, so fall back to ListOffsets.
 		var left []protocol.TopicPartition
 		for _, tp := range some {
 			if _, responded := responses[tp]; !responded {

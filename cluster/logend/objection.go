@@ -54,7 +54,7 @@ func decodeObjection(field []byte) (Log, bool) {
 	if len(field) < endSize {
 		return Log{}, false
 	}
-	r := wire.NewReader(field[:endSize], true) // true: the compact encoding
+	r := wire.NewReader(field[:endSize], true)
 	var end End
 	end.Epoch = r.Int32()
 	end.Offset = r.Int64()

@@ -18,7 +18,7 @@ const (
 // RoleTags returns the tagged fields for a partition's state.
 func RoleTags(s zkmeta.PartitionState) (tags kmsg.Tags) {
 	if len(s.Departures) > 0 {
-		field := wire.AppendArrayLen(nil, len(s.Departures), true) // true: the compact encoding
+		field := wire.AppendArrayLen(nil, len(s.Departures), true)
 		for _, d := range s.Departures {
 			field = wire.AppendInt32(field, d.Broker)
 			field = wire.AppendInt32(field, d.LeaderEpoch)
@@ -45,7 +45,7 @@ func ReadRoleTags(tags *kmsg.Tags) (s zkmeta.PartitionState) {
 		case recoveryTag:
 			s.Recovery = readRecovery(field)
 		case earlierUncleanTag:
-			r := wire.NewReader(field, true) // true: the compact encoding
+			r := wire.NewReader(field, true)
 			s.EarlierUnclean = r.Int32()
 		}
 	})
@@ -54,7 +54,7 @@ func ReadRoleTags(tags *kmsg.Tags) (s zkmeta.PartitionState) {
 
 func readDepartures(field []byte) (all []zkmeta.Departure) {
 	const departureSize = 4 + 4
-	r := wire.NewReader(field, true) // true: the compact encoding
+	r := wire.NewReader(field, true)
 	for range r.ArrayLen(departureSize) {
 		broker := r.Int32()
 		epoch := r.Int32()
@@ -67,7 +67,7 @@ func readDepartures(field []byte) (all []zkmeta.Departure) {
 }
 
 func readRecovery(field []byte) *zkmeta.Recovery {
-	r := wire.NewReader(field, true) // true: the compact encoding
+	r := wire.NewReader(field, true)
 	var recovery zkmeta.Recovery
 	recovery.Limit = r.Int64()
 	recovery.Committed = r.Int64()

@@ -27,7 +27,7 @@ type Counter struct {
 
 	mu      sync.Mutex // guards the next two fields
 	counts  [zkmeta.LossPages]count
-	isKnown bool // all pages have been read once
+	isKnown bool
 }
 
 type count struct{ reports, certain, possible int }

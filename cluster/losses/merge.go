@@ -18,7 +18,6 @@ const (
 	maxTextBytes = 1000
 )
 
-// subject is what a report is about.
 type subject struct {
 	kind            replicastatus.LossKind
 	topic           string
@@ -53,9 +52,8 @@ func shorten(text string) string {
 	return strings.ToValidUTF8(text, "?")
 }
 
-// add adds reports to those of a page.
 func add(stored, added []replicastatus.Loss) []replicastatus.Loss {
-	positions := map[subject][]int{} // in stored, the oldest first
+	positions := map[subject][]int{}
 	for i, l := range stored {
 		positions[subjectOf(l)] = append(positions[subjectOf(l)], i)
 	}

@@ -2,7 +2,7 @@
 //
 // One power failure can cause a report for each partition, and those partitions have no leader until it is stored. So the reports
 // share a fixed number of znodes ("pages"), and any number of them takes at most one write for each page. A hash of its subject
-// chooses the page of a report. So a repeated report meets its first copy there, whichever broker has written that.
+// chooses the page of a report. So a repeated report meets the first one there, whichever broker has written that.
 //
 // The storage is bounded, although nobody may ever acknowledge. Old reports are merged, and keep only their count (merge.go).
 package losses

@@ -30,7 +30,6 @@ type Batcher[T any] struct {
 	queues map[int32]*batchQueue[T] // by broker; only while a connection is busy
 }
 
-// batchQueue has the items that wait for a connection to one broker.
 type batchQueue[T any] struct {
 	waiting []T
 	busy    []bool // by connection
@@ -54,7 +53,7 @@ func (b *Batcher[T]) Add(broker int32, items ...T) bool {
 	}
 	q.waiting = append(q.waiting, items...)
 	connection := slices.Index(q.busy, false)
-	if connection < 0 { // all are busy, and the goroutine of one of them will take the items
+	if connection < 0 {
 		return true
 	}
 	q.busy[connection] = true

@@ -22,8 +22,8 @@ type call struct {
 	ctx      context.Context
 	req      kmsg.Request
 	target   Target
-	endpoint cluster.Endpoint // of the target
-	done     chan outcome     // capacity 1
+	endpoint cluster.Endpoint
+	done     chan outcome
 }
 
 type outcome struct {
@@ -47,8 +47,8 @@ type conn struct {
 
 	mu       sync.Mutex
 	inFlight []inFlightCall // in the order of writing
-	err      error          // why the connection is dead
-	nextID   int32          // the next correlation id
+	err      error
+	nextID   int32
 }
 
 type inFlightCall struct {

@@ -25,7 +25,6 @@ func (e *Encoded) AppendTo(dst []byte) []byte {
 	return dst
 }
 
-// writeBufferBytes is the most that writeTo copies at a time.
 const writeBufferBytes = 64 << 10
 
 var writeBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, writeBufferBytes) }}

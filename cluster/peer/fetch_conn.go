@@ -34,9 +34,9 @@ type FetchConn struct {
 
 	netConn   net.Conn    // nil if not connected
 	auth      *authn.Conn // the authentication of this connection, nil if the leader wants none
-	id        int32       // the correlation id of the last request
-	out, in   []byte      // the last request and the last response
-	lastLarge time.Time   // when a response was last larger than keptResponse
+	id        int32
+	out, in   []byte
+	lastLarge time.Time
 }
 
 // Open takes over a new connection.
@@ -45,7 +45,7 @@ func (l *FetchConn) Open(conn net.Conn) {
 	if l.auth != nil {
 		conn = l.auth.Conn // nowait.Wrap needs the TCP connection itself
 	}
-	l.netConn = nowait.Wrap(conn) // makes reads and writes cheaper, by hiding their system calls from Go's scheduler
+	l.netConn = nowait.Wrap(conn)
 }
 
 // Reauthenticate authenticates again if the SASL session ends soon (KIP-368).
@@ -56,7 +56,7 @@ func (l *FetchConn) Reauthenticate(ctx context.Context) error {
 	return l.auth.Reauthenticate(ctx, func(req kmsg.Request) (kmsg.Response, error) {
 		resp := req.ResponseKind()
 		resp.SetVersion(req.GetVersion())
-		const noExtraTime = 0 // unlike a fetch, this request is not delayed on purpose
+		const noExtraTime = 0
 		return resp, l.RoundTrip(ctx, req, resp, noExtraTime)
 	})
 }

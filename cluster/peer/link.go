@@ -10,9 +10,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// link sends the requests to one broker for one Purpose. A "call" is such a request with a channel for its result. A link has a
-// bounded queue of calls and at most one connection. One goroutine (run) takes the calls in order, connects if necessary, and
-// writes them. Other goroutines use only queue, brokerGone and silence.
+// link sends the requests to one broker for one Purpose. A link has a bounded queue of calls and at most one connection. One
+// goroutine (run) takes the calls in order, connects if necessary, and writes them. Other goroutines use only queue, brokerGone
+// and silence.
 //
 // When the broker leaves the cluster, the link closes the connection, which might be half open and would then not work when
 // the broker comes back.
@@ -22,12 +22,12 @@ type link struct {
 	pool       *Pool
 	key        linkKey
 	queue      chan *call
-	brokerGone chan struct{} // signals that the broker has left the cluster; capacity 1
-	silence    Silence       // notices that the broker leaves requests without a response
+	brokerGone chan struct{}
+	silence    Silence
 
 	conn     *conn
-	epoch    int64     // the broker epoch that the last call named
-	failures int       // failed dials since the last success
+	epoch    int64 // the broker epoch that the last call named
+	failures int
 	nextDial time.Time // no dial before this time
 }
 
@@ -55,7 +55,6 @@ func (l *link) run(ctx context.Context) {
 	}
 }
 
-// handle writes the request of a call, or completes the call with an error.
 func (l *link) handle(ctx context.Context, c *call) {
 	if err := l.prepare(ctx, c); err != nil {
 		c.complete(nil, err)
@@ -64,15 +63,14 @@ func (l *link) handle(ctx context.Context, c *call) {
 	l.write(ctx, c)
 }
 
-// prepare connects if necessary, and chooses the request's version.
 func (l *link) prepare(ctx context.Context, c *call) error {
 	if err := c.ctx.Err(); err != nil {
-		return err // the caller does not wait any more
+		return err
 	}
 	if isAvailable, _ := l.pool.availability(c.target); !isAvailable {
-		return ErrGone // the broker has left the cluster, and the caller has not noticed that yet
+		return ErrGone
 	}
-	v, ok := versionOf(c.req.Key()) // the versions of this request that brokers use between them
+	v, ok := versionOf(c.req.Key())
 	if !ok {
 		return fmt.Errorf("%s: %w: brokers do not send it", kmsg.NameForKey(c.req.Key()), ErrUnsupportedVersion)
 	}
@@ -129,7 +127,6 @@ func (l *link) clientID() string {
 	}
 }
 
-// failQueued fails up to n queued calls, the oldest first.
 func (l *link) failQueued(n int, err error) {
 	for range n {
 		select {

@@ -50,7 +50,6 @@ func (l *link) connect(ctx context.Context, e cluster.Endpoint) error {
 	return nil
 }
 
-// reauthenticate authenticates again if the connection's SASL session ends soon.
 func (l *link) reauthenticate(ctx context.Context) error {
 	c, ok := l.conn.nc.(*authn.Conn)
 	if !ok || !c.Due(time.Now()) {

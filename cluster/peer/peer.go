@@ -51,11 +51,11 @@ const (
 	ForLeaderCheck
 	// ForReports is for requests that only collect information about other brokers. They are not urgent.
 	ForReports
-	// ForRelay is for the records that a relay topic passes on to its target topics.
+	// ForRelay is for the records that a relay topic forwards to its target topics.
 	ForRelay
 	// ForRelayRetries is for such records whose last attempt has failed. They must not hold up the other records.
 	ForRelayRetries
-	// ForRelayReads is for the requests with which a relay topic finds out which copies a target has.
+	// ForRelayReads is for the requests with which a relay topic finds out which forwarded records a target has.
 	ForRelayReads
 	// ForShareState is for requests to share coordinators.
 	ForShareState
@@ -65,14 +65,13 @@ const (
 	ForRemoteOffsets
 	// ForRemoteMetadataWrites is for the writes to __remote_log_metadata, which can wait long for followers.
 	ForRemoteMetadataWrites
-	// ForShareClaims is for "claims" in share groups. To find out which record crashes a consumer, a broker gives the consumer a single
-	// record. Its claim first asks the other brokers to send that consumer nothing for a few seconds. Consumers wait for the result.
+	// ForShareClaims is for the claims of share groups, which package share defines. Consumers wait for the result.
 	ForShareClaims
 	// ForTransactionInquiries is for the questions of leaders to transaction coordinators, which may read their logs to answer.
 	ForTransactionInquiries
 	// ForTransactionSyncs is for the requests to sync the offsets that a transaction commits.
 	ForTransactionSyncs
-	// ForRepair is for the fetches with which a damaged replica copies records from another one.
+	// ForRepair is for the fetches with which a damaged replica gets records from another one.
 	ForRepair
 )
 

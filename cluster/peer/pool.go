@@ -32,7 +32,7 @@ type Pool struct {
 	dialErrors map[int32]error // the last failed dial to each broker, until TakeDialErrors collects it
 }
 
-// New validates the configuration. view is this broker's metadata cache. It provides the address of a Target that has no Endpoint.
+// New validates the configuration. The view provides the address of a Target that has no Endpoint.
 func New(cfg Config, view *cluster.View) (*Pool, error) {
 	if cfg.DialSelf == nil || cfg.Dial == nil {
 		return nil, errors.New("peer: DialSelf and Dial are required")
@@ -135,7 +135,7 @@ func (p *Pool) dial(ctx context.Context, broker int32, e cluster.Endpoint) (net.
 		return p.cfg.DialSelf(ctx)
 	}
 	nc, err := p.cfg.Dial(ctx, e)
-	if err != nil && ctx.Err() == nil { // a dial that was ended by ctx is not recorded
+	if err != nil && ctx.Err() == nil {
 		p.mu.Lock()
 		p.dialErrors[broker] = err
 		p.mu.Unlock()

@@ -12,8 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// Brokers send each other probes, to notice quickly when one of them fails. A probe is an ApiVersions request with an
-// additional tagged field, which a broker that does not know probes ignores.
+// A probe is an ApiVersions request with an additional tagged field, which a broker that does not know probes ignores.
 
 // ConnectError is the error of Config.Dial if the broker's address has accepted no connection. A failure of TLS or of
 // authentication is never a ConnectError, because the broker was reachable. For example, it is no ConnectError if the login
@@ -37,7 +36,7 @@ func (p *Pool) DialProbes(ctx context.Context, e cluster.Endpoint, timeout time.
 	if err != nil {
 		return nil, err
 	}
-	nc = nowait.Wrap(nc) // makes reads and writes cheaper for the Go scheduler
+	nc = nowait.Wrap(nc)
 	c := newConn(nc, e, Config{RequestTimeout: timeout, MaxResponse: 1 << 20, MaxInFlight: 1})
 	p.wg.Go(c.read)
 	return &ProbeConn{c}, nil

@@ -11,9 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// This file has the caller's side of a request to a broker. The request is queued on a "link", whose goroutine owns the connection to that
-// broker. The "view" is this broker's metadata cache.
-
 // Send sends a request and waits for the response. It sets the request's version as Kafka 3.9 does between brokers: most versions
 // are fixed. AlterPartition, AllocateProducerIds, AddPartitionsToTxn and the requests to share coordinators negotiate theirs with
 // ApiVersions. If the caller has already set an older version in req, Send keeps it.
@@ -44,7 +41,7 @@ func (p *Pool) Send(ctx context.Context, to Target, req kmsg.Request) (kmsg.Resp
 	default:
 		return nil, fmt.Errorf("%s to broker %d: %w", kmsg.NameForKey(req.Key()), to.Broker, ErrQueueFull)
 	}
-	l.silence.Sent() // lets fail-over notice a broker that leaves requests without a response
+	l.silence.Sent()
 	return p.awaitResponse(l, c, stopped)
 }
 
@@ -65,7 +62,7 @@ func (p *Pool) awaitResponse(l *link, c *call, stopped <-chan struct{}) (kmsg.Re
 	for {
 		isAvailable, changed := p.availability(to)
 		if !isAvailable || pathIsBroken {
-			async.Signal(l.brokerGone) // makes the link close its connection
+			async.Signal(l.brokerGone)
 			return nil, fmt.Errorf("%s to broker %d: %w", kmsg.NameForKey(c.req.Key()), to.Broker, ErrGone)
 		}
 		select {

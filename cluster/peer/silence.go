@@ -12,8 +12,8 @@ type Silence struct{ state atomic.Int32 }
 
 const (
 	responded int32 = iota // no request has begun since the last response
-	waiting                // a request has no response yet
-	overdue                // the request was already waiting at the last call of Take
+	waiting
+	overdue // the request was already waiting at the last call of Take
 )
 
 // Sent records that a request begins.

@@ -21,7 +21,7 @@ type version struct {
 // versionOf returns false for requests that brokers do not send to each other.
 func versionOf(key int16) (version, bool) {
 	switch kmsg.Key(key) {
-	case kmsg.Produce: // a broker passes the records of relay topics on to other topics
+	case kmsg.Produce: // a broker forwards the records of relay topics to other topics
 		return version{max: 8}, true
 	case kmsg.Fetch:
 		return version{max: 17, likeClient: true}, true
@@ -53,7 +53,6 @@ func versionOf(key int16) (version, bool) {
 	return version{}, false
 }
 
-// versionRange is the range of versions that a broker supports for one request.
 type versionRange struct{ min, max int16 }
 
 // chooseVersion sets the request's version. offered has the receiver's versions by API key. It is nil for requests that are not

@@ -31,7 +31,7 @@ type Config struct {
 	Backoff     time.Duration // between attempts to get a block [50 ms]
 	MaxWait     time.Duration // how long Next waits for a block [1 s]
 	Logger      *slog.Logger
-	// OldIDs is optional. A mirror copies batches with another cluster's producer ids. To avoid collisions with those ids, this cluster
+	// OldIDs is optional. A mirror brings batches with another cluster's producer ids. To avoid collisions with those ids, this cluster
 	// first jumps to high ids (see MoveAway). OldIDs returns the end of the range that was used before the jump, or 0. Blocks that
 	// begin below that end are dropped.
 	OldIDs func() int64
@@ -56,7 +56,7 @@ type Allocator struct {
 	cfg     Config
 	sender  Sender
 	view    *cluster.View
-	wanted  chan struct{} // signals that a block is needed; capacity 1
+	wanted  chan struct{}
 	running async.Group
 
 	mu      sync.Mutex
@@ -118,21 +118,19 @@ func (a *Allocator) Next(ctx context.Context) (int64, error) {
 	}
 }
 
-// takeResult is the result of an attempt to take an id.
 type takeResult struct {
 	id           int64
 	hasID        bool
-	needsBlock   bool            // the ids are used up, or soon will be, so the caller must request another block
+	needsBlock   bool
 	blockArrived <-chan struct{} // only without an id: closed when the next block has come
 }
 
-// take takes the next id, if one is left.
 func (a *Allocator) take() takeResult {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, b := range []*block{&a.current, &a.reserve} {
 		if a.cfg.OldIDs != nil && b.first < a.cfg.OldIDs() {
-			b.next = b.end // drop the block
+			b.next = b.end
 		}
 	}
 	if a.current.isUsedUp() && a.reserve.next < a.reserve.end {
@@ -184,7 +182,6 @@ func (a *Allocator) fill(b block) {
 	a.arrived = make(chan struct{})
 }
 
-// fetch requests one block from the controller.
 func (a *Allocator) fetch(ctx context.Context) (block, error) {
 	controller := a.view.Snapshot().ControllerID()
 	if controller < 0 {

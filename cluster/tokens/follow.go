@@ -11,10 +11,10 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// This file has the Manager's background work. It keeps m.tokens, this broker's copy of the delegation tokens, equal to ZooKeeper. On
-// the controller, it also deletes expired tokens.
+// This file has the Manager's background work. It keeps m.tokens, the cache of the tokens, equal to ZooKeeper. On the controller, it
+// also deletes expired tokens.
 
-// load makes the copy in memory equal to ZooKeeper. It removes the tokens that ZooKeeper lacks, and reads those that it has.
+// load makes the cache equal to ZooKeeper. It removes the tokens that ZooKeeper lacks, and reads those that it has.
 func (m *Manager) load(ctx context.Context) error {
 	ids, err := m.zk.IDs(ctx)
 	if err != nil {
@@ -53,7 +53,6 @@ func validID(id string) bool {
 	return id != "" && !strings.ContainsFunc(id, isForbidden)
 }
 
-// read copies tokens from ZooKeeper.
 func (m *Manager) read(ctx context.Context, ids []string) error {
 	read, err := m.zk.Get(ctx, ids)
 	if err != nil {
@@ -65,8 +64,8 @@ func (m *Manager) read(ctx context.Context, ids []string) error {
 	return nil
 }
 
-// updateCopy passes a token that was read from ZooKeeper to keep, which stores it in this broker's copy. If the token is gone or
-// unreadable, updateCopy removes it from the copy instead.
+// updateCopy passes a token that was read from ZooKeeper to keep, which stores it in the cache. If the token is gone or
+// unreadable, updateCopy removes it from the cache instead.
 func (m *Manager) updateCopy(t zkmeta.StoredToken, keep func(t zkmeta.DelegationToken, changed int64)) {
 	if t.Err == nil {
 		keep(t.DelegationToken, t.Changed)
@@ -95,7 +94,7 @@ func (m *Manager) deleteExpired(ctx context.Context) {
 	}
 }
 
-// deleteIfExpired reads tokens again, because the copy in memory may have missed a renewal, and deletes those that have expired.
+// deleteIfExpired reads tokens again, because the cache may have missed a renewal, and deletes those that have expired.
 func (m *Manager) deleteIfExpired(ctx context.Context, ids []string) (deleted int, deleteErr error) {
 	read, err := m.zk.Get(ctx, ids)
 	if err != nil {
@@ -103,7 +102,7 @@ func (m *Manager) deleteIfExpired(ctx context.Context, ids []string) (deleted in
 	}
 	for _, t := range read {
 		m.updateCopy(t, m.tokens.update) // unlike put, update does not bring back a token that was deleted meanwhile
-		if deleteErr != nil {            // after a failed deletion, delete no more, but go on updating the copy
+		if deleteErr != nil {            // after a failed deletion, delete no more, but go on updating the cache
 			continue
 		}
 		if t.Err != nil || !expired(&t.DelegationToken, time.Now()) {

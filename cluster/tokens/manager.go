@@ -23,18 +23,18 @@ import (
 // Manager creates, changes and deletes delegation tokens, and finds them when clients authenticate. It is
 // safe for concurrent use. A nil Manager means that there are no tokens in this cluster.
 //
-// The tokens are stored in ZooKeeper, and each broker has a copy of them in memory. A client authenticates with a token's id
-// and its HMAC, which is the token's password. To renew or expire a token, it names the token by the HMAC.
+// A client authenticates with a token's id and its HMAC, which is the token's password. To renew or expire a token, it names
+// the token by the HMAC.
 type Manager struct {
 	cfg    config.DelegationTokens
 	zk     *zkmeta.Tokens
 	logger *slog.Logger
-	// tokens is the copy in memory. Its method put adds or replaces a token. Its method update only replaces one, so that a token
-	// that was deleted meanwhile does not come back. Both take the zxid of the token's last change, and ignore older versions.
+	// tokens is the cache. Its method put adds or replaces a token. Its method update only replaces one, so that a token that was
+	// deleted meanwhile does not come back. Both take the zxid of the token's last change, and ignore older versions.
 	tokens   *store
-	listener *zkmeta.Listener // keeps the copy current
-	changes  loglimit.Limit   // limits the log lines about tokens that clients create and delete
-	expiring async.Group      // the goroutine that deletes expired tokens
+	listener *zkmeta.Listener // keeps the cache current
+	changes  loglimit.Limit
+	expiring async.Group
 }
 
 // maxTokens is how many tokens there can be. All brokers list them in one response of ZooKeeper, and
@@ -73,7 +73,6 @@ func (m *Manager) Stop(ctx context.Context) error {
 	return m.listener.Stop(ctx)
 }
 
-// log logs what a client has done.
 func (m *Manager) log(what string, t zkmeta.DelegationToken) {
 	if m.changes.Allow() {
 		m.logger.Info(what, "id", t.ID, "owner", t.Owner, "not_logged_before", m.changes.Suppressed())
@@ -97,7 +96,7 @@ func (m *Manager) Create(ctx context.Context, owner, requester security.Principa
 	const unknownZxid = 0 // any version that is read from ZooKeeper later replaces this one
 	m.tokens.put(t, unknownZxid)
 	m.log("created a delegation token", t)
-	return m.tokens.newEntry(t, unknownZxid).Token, nil // newEntry adds the HMAC
+	return m.tokens.newEntry(t, unknownZxid).Token, nil
 }
 
 // Renew makes a token expire periodMS from now, and returns the new time of expiry. A negative period means the default.

@@ -11,11 +11,9 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// store is this broker's copy of all delegation tokens. It is safe for concurrent use.
-//
-// Each token has an HMAC, which is its password. The HMAC is computed from the token's id and the brokers' secret key.
+// store caches all delegation tokens. It is safe for concurrent use.
 type store struct {
-	secret string // the brokers' secret key
+	secret string
 
 	mu   sync.RWMutex
 	byID map[string]*entry
@@ -67,7 +65,7 @@ func (s *store) set(t zkmeta.DelegationToken, changed int64, mayAdd bool) {
 	switch {
 	case old == nil && !mayAdd:
 		return
-	case old != nil && old.changed > changed: // the store has a newer version
+	case old != nil && old.changed > changed:
 		return
 	case old != nil:
 		e.credentials = old.credentials // they depend only on the HMAC, which is the same for the same id
@@ -114,7 +112,7 @@ func (s *store) all() []*entry {
 // credential returns the SCRAM credential against which a client's proof is checked. Its password is the token's HMAC in
 // base64.
 func (e *entry) credential(m scram.Mechanism) (scram.Credential, error) {
-	c := &e.credentials[m-1] // mechanisms are numbered from 1
+	c := &e.credentials[m-1]
 	c.once.Do(func() {
 		c.credential, c.err = scram.NewCredential(m, base64.StdEncoding.EncodeToString(e.HMAC), scram.MinIterations)
 	})

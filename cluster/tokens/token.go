@@ -31,7 +31,6 @@ func (t Token) Concerns(p security.Principal) bool {
 	return t.Requester == p || mayChange(&t.DelegationToken, p)
 }
 
-// mayChange reports whether a principal may renew and expire a token.
 func mayChange(t *zkmeta.DelegationToken, p security.Principal) bool {
 	return t.Owner == p || slices.Contains(t.Renewers, p)
 }
@@ -45,7 +44,6 @@ func expired(t *zkmeta.DelegationToken, now time.Time) bool {
 // would look like a flag on a command line.
 func newID() string { return protocol.NewTopicID().String() }
 
-// hmacOf derives the secret of a token from its id and from the secret key that all brokers share.
 func hmacOf(id, secret string) []byte {
 	h := hmac.New(sha512.New, []byte(secret))
 	h.Write([]byte(id))

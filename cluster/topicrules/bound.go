@@ -53,7 +53,6 @@ func IsCount(subject string) bool {
 	return subject == ruleconfig.Partitions || subject == ruleconfig.Replicas
 }
 
-// set sets one limit.
 func (b *Bound) set(limit, value string) error {
 	if limit == ruleconfig.Values {
 		for item := range strings.SplitSeq(value, ",") {
@@ -82,7 +81,6 @@ func (b *Bound) set(limit, value string) error {
 	return nil
 }
 
-// checkValue returns an error unless the subject can have a value.
 func (b *Bound) checkValue(value string) error {
 	if value == "" {
 		return errors.New("a value is empty; to remove the limit, remove its setting")
@@ -113,7 +111,6 @@ func isRetention(setting string) bool {
 	return slices.Contains(mirrorconfig.RetentionSettings(), strings.TrimPrefix(setting, localPrefix))
 }
 
-// show returns a value for a message.
 func (b *Bound) show(value string) string {
 	if math.IsInf(b.number(value), 1) {
 		return value + " (unlimited)"
@@ -121,7 +118,6 @@ func (b *Bound) show(value string) string {
 	return value
 }
 
-// allows reports whether a value is within the bound.
 func (b *Bound) allows(value string) bool {
 	reachesMin := b.Min == "" || b.number(value) >= b.number(b.Min)
 	keepsMax := b.Max == "" || b.number(value) <= b.number(b.Max)

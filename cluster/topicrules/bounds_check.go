@@ -41,7 +41,6 @@ func (s *Set) Violations(t Topic) (found []Violation) {
 	return found
 }
 
-// violations returns the changed values that break a bound of the rule.
 func (r *Rule) violations(c Change) (found []Violation) {
 	for _, whole := range r.Bounds {
 		value, known := c.To.value(whole.Subject)
@@ -99,7 +98,6 @@ func (s *Set) CheckBounds(c Change) error {
 	return refuse("%s", strings.Join(sentences, " "))
 }
 
-// maxNamedRules is how many rules one error names.
 const maxNamedRules = 3
 
 func (r *Rule) refuseAsBroken(topic string) error {

@@ -14,7 +14,6 @@ import (
 
 // This file lists what topics need not obey, because their creator has no choice.
 
-// hasAllowedName reports whether a new topic obeys the name pattern, or need not.
 func (t Topic) hasAllowedName(pattern Pattern) bool {
 	if pattern.Text == "" || pattern.Matches(t.Name) {
 		return true
@@ -32,7 +31,6 @@ func (t Topic) isOfQueue() bool {
 	return groupconfig.TakesDeadLetters(t.Overrides) && strings.HasPrefix(t.Name, groupconfig.DefaultDeadLetterPrefix)
 }
 
-// streamsSettings are the settings that Kafka Streams chooses for its internal topics.
 var streamsSettings = []string{"cleanup.policy", "retention.ms", "segment.bytes", "min.compaction.lag.ms", "message.timestamp.type"}
 
 // boundFor returns the part of a bound that the topic must obey, or nil.
@@ -64,7 +62,6 @@ var repartitionName = lazyregexp.New(`-repartition$|-(?i:subscription-(registrat
 // IsRepartitionName reports whether a topic is named like a repartition topic.
 func IsRepartitionName(name string) bool { return repartitionName().MatchString(name) }
 
-// isOfStreams reports whether Kafka Streams has created the topic for its own use.
 func (t Topic) isOfStreams() bool {
 	return t.isRepartition() || (t.hasStreamsSettings() && strings.HasSuffix(t.Name, "-changelog"))
 }

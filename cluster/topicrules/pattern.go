@@ -31,7 +31,6 @@ func (p Pattern) Matches(name string) bool {
 	return p.anyBetween || p.expr.MatchString(name)
 }
 
-// findEnds sets prefix, suffix and anyBetween.
 func (p *Pattern) findEnds(tree *syntax.Regexp) {
 	parts := []*syntax.Regexp{tree}
 	if tree.Op == syntax.OpConcat {
@@ -58,7 +57,7 @@ func parsePattern(text string) (Pattern, error) {
 	if err != nil {
 		return p, fmt.Errorf("%.100q is no usable regular expression: %w; an example is orders|payments-.*", text, err)
 	}
-	tree, _ := syntax.Parse(text, syntax.Perl) // Compile has parsed it too
+	tree, _ := syntax.Parse(text, syntax.Perl)
 	if err := checkMeaning(tree); err != nil {
 		return p, fmt.Errorf("%.100q is read as a regular expression, so %w", text, err)
 	}

@@ -43,7 +43,6 @@ func Parse(settings map[string]string) *Set {
 	return s
 }
 
-// groupByRule returns the values of each rule by their keys.
 func groupByRule(settings map[string]string) map[string]map[string]string {
 	byRule := map[string]map[string]string{}
 	for setting, value := range settings {
@@ -77,7 +76,7 @@ func (s *Set) IsEmpty() bool { return len(s.Rules) == 0 && s.Names.Text == "" }
 // CheckEdit returns the first mistake in a change of the dynamic configuration for all brokers. edited has the names of the settings
 // that differ. CheckEdit looks only at their rules, so a broken rule does not stand in the way of others. A rule can always be removed.
 func CheckEdit(before, after map[string]string, edited []string) error {
-	changed := map[string]bool{} // by the name of the rule
+	changed := map[string]bool{}
 	for _, setting := range edited {
 		if _, isSet := after[setting]; isSet && ruleconfig.IsMisspelt(setting) {
 			return fmt.Errorf("%.300q is no setting; write %s or %s", setting, ruleconfig.Setting("NAME", "KEY"), ruleconfig.NamePattern)
@@ -147,7 +146,6 @@ func (r *Rule) set(key, value string) (err error) {
 	return err
 }
 
-// setBound sets one limit of a bound.
 func (r *Rule) setBound(key, value string) error {
 	subject, limit, err := splitBoundKey(key)
 	if err != nil {

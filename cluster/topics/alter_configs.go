@@ -13,10 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file changes the "overrides" of topics, the settings in which they differ from the broker's defaults. Three kinds of topics
-// have further rules: a relay topic passes its records on to other topics, a mirror's topic is a copy from another cluster, and a
-// tiered topic keeps records in a remote store.
-
 // Configs returns the overrides of topics, in the order of topics. A topic that does not exist has no overrides.
 func (m *Manager) Configs(ctx context.Context, topics []string) ([]zkmeta.ConfigEntry, error) {
 	entities := make([]zkmeta.ConfigEntity, len(topics))
@@ -48,9 +44,8 @@ func (m *Manager) IncrementalAlterConfigs(ctx context.Context, topic string, ops
 	return m.updateConfigs(ctx, topic, edit, updateOptions{rights: rights, validateOnly: validateOnly})
 }
 
-// updateOptions says who changes the overrides of a topic.
 type updateOptions struct {
-	rights       RelayRights // those of the client
+	rights       RelayRights
 	validateOnly bool
 	forMirror    bool // the change comes from the mirror, and not from a client
 }
@@ -61,7 +56,7 @@ func (m *Manager) updateConfigs(ctx context.Context, topic string, edit func(ove
 	if topic == "" {
 		return apierror.New(kerr.InvalidRequest, "Default topic resources are not allowed.")
 	}
-	found, err := m.zk.Topics.Assignments(ctx, []string{topic}, nil) // nil sets no watch
+	found, err := m.zk.Topics.Assignments(ctx, []string{topic}, nil)
 	if err != nil {
 		return err
 	}
@@ -78,7 +73,7 @@ func (m *Manager) updateConfigs(ctx context.Context, topic string, edit func(ove
 		if err := m.checkChange(ctx, found[0], change); err != nil {
 			return err
 		}
-		addFixedRelayValues(overrides) // a relay topic has fixed values, such as an unlimited retention
+		addFixedRelayValues(overrides)
 		return m.checkSettingsByRules(ctx, found[0], change, opts.forMirror)
 	}
 	entity := zkmeta.TopicConfig(topic)
@@ -110,7 +105,7 @@ func (m *Manager) checkChange(ctx context.Context, stored zkmeta.TopicEntry, cha
 	if err := m.checkRelay(ctx, change); err != nil {
 		return err
 	}
-	// Only an empty topic may become a relay topic, because old records would be passed on and then deleted. The exception is a former
+	// Only an empty topic may become a relay topic, because old records would be forwarded and then deleted. The exception is a former
 	// relay topic whose settings were lost in a restore.
 	becomesRelay := change.makesRelay()
 	if becomesRelay && !m.cfg.LostRelay(topic) {

@@ -22,7 +22,7 @@ func (m *Manager) AutoCreate(ctx context.Context, name string) error {
 	if err := ValidateName(name); err != nil {
 		return err
 	}
-	if m.cfg.CheckNewPartitions(name) != nil { // the topic must not be created at the moment
+	if m.cfg.CheckNewPartitions(name) != nil {
 		return kerr.UnknownTopicOrPartition // producers try again, and keep their records meanwhile
 	}
 	if name == remoteconfig.MetadataTopicName {
@@ -32,13 +32,13 @@ func (m *Manager) AutoCreate(ctx context.Context, name string) error {
 		return ErrBeingCreated
 	}
 	defer m.doneCreating(name)
-	if m.isLeftToMirror(name) { // a mirror is going to copy this topic from another cluster, and would skip it if it existed
+	if m.isLeftToMirror(name) {
 		return kerr.UnknownTopicOrPartition
 	}
 	const validateOnly = false
 	results := m.createBatch(ctx, []CreateRequest{m.autoCreateRequest(name)}, m.newCreateOptions(ctx, validateOnly))
 	err := results[0].Err
-	collides := errors.Is(err, kerr.InvalidTopicException) // the name itself is valid
+	collides := errors.Is(err, kerr.InvalidTopicException)
 	if collides || errors.Is(err, kerr.PolicyViolation) {
 		m.logRefusal("cannot create a topic for a client", name, err)
 	}

@@ -9,9 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 )
 
-// await waits until the creation, expansion or deletion of some topics shows in m.view, this broker's metadata cache. errs has one
-// element for each topic, and the topics that already have an error are skipped. done reports whether a snapshot shows the change
-// of topic i.
+// await waits until the creation, expansion or deletion of some topics shows in the view. errs has one element for each topic, and
+// the topics that already have an error are skipped. done reports whether a snapshot shows the change of topic i.
 //
 // When timeout has passed since began, await sets errs[i] to kerr.RequestTimedOut for the topics that are not done. A timeout <= 0
 // means that the client does not want to wait. Every topic without an error then gets that error, even if it is done.
@@ -40,7 +39,6 @@ func (m *Manager) await(ctx context.Context, began time.Time, timeout time.Durat
 	}
 }
 
-// hasLeaders reports whether partitions first to partitions-1 of a topic have leaders.
 func hasLeaders(s *cluster.Snapshot, name string, first, partitions int32) bool {
 	t, ok := s.Topic(name)
 	if !ok || len(t.Partitions) < int(partitions) {

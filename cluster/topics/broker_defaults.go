@@ -22,7 +22,6 @@ import (
 // This file finds out what topics inherit from each broker. Each broker has its own file and its own dynamic configuration. So a
 // change that is harmless here can delete records on another one.
 
-// brokerLayers are the three layers of one broker's settings.
 type brokerLayers struct {
 	id     int32
 	static map[string]string // from its file
@@ -50,7 +49,6 @@ func (b brokerLayers) defaults() map[string]string {
 	return known
 }
 
-// explain adds to the text of a loss why the broker's defaults are unknown, if they are.
 func (b brokerLayers) explain(loss string) string {
 	if b.err == nil {
 		return loss
@@ -85,7 +83,6 @@ func (m *Manager) readBrokerLayers(ctx context.Context, ids []int32) ([]brokerLa
 	return append(known, unknown...), nil
 }
 
-// staticTimeout is how long readStatic waits for a broker.
 const staticTimeout = 5 * time.Second
 
 // readStatic returns the values that a broker has without dynamic configurations.
@@ -117,7 +114,6 @@ func (m *Manager) readStatic(ctx context.Context, id int32) (map[string]string, 
 	return static, err
 }
 
-// describeBroker asks another broker for all its settings, with their synonyms.
 func (m *Manager) describeBroker(ctx context.Context, id int32) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	if _, runs := m.view.Snapshot().Broker(id); !runs || m.cfg.Peers == nil {
 		return nil, errors.New("it is not running")

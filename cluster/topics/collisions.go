@@ -17,7 +17,6 @@ import (
 //   - They differ only in '.' and '_'. Their metrics would have the same names, so Kafka forbids that.
 //   - They differ only in case, and the file system ignores case. Their partitions would have the same directories.
 
-// metricName returns a topic's name as Kafka's metrics have it.
 func metricName(name string) string { return strings.ReplaceAll(name, ".", "_") }
 
 // collisionKey returns the same key for all names that may collide.
@@ -28,7 +27,7 @@ type collisionIndex struct {
 	reading chan struct{} // a semaphore with one slot, which guards list
 	list    *zkmeta.TopicList
 
-	ignoreCase bool // the file system ignores case
+	ignoreCase bool
 
 	mu    sync.Mutex
 	byKey map[string][]string // only names that can collide
@@ -38,18 +37,16 @@ func newCollisionIndex(list *zkmeta.TopicList, ignoreCase bool) *collisionIndex 
 	return &collisionIndex{reading: make(chan struct{}, 1), list: list, ignoreCase: ignoreCase}
 }
 
-// canCollide reports whether there are names that collide with this one.
 func (x *collisionIndex) canCollide(name string) bool {
 	return x.ignoreCase || strings.ContainsAny(name, "._")
 }
 
-// refresh updates the index with the topics that were created and deleted since the last call.
 func (x *collisionIndex) refresh(ctx context.Context) error {
 	if err := async.Acquire(ctx, x.reading); err != nil {
 		return err
 	}
 	defer func() { <-x.reading }()
-	changes, err := x.list.Next(ctx, nil) // nil sets no watch
+	changes, err := x.list.Next(ctx, nil)
 	if err != nil {
 		return err
 	}

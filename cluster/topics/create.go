@@ -31,7 +31,6 @@ func (m *Manager) Create(ctx context.Context, requests []CreateRequest, timeout 
 	for i := range results {
 		errs[i] = results[i].Err
 	}
-	// await skips the topics that have an error, and sets errs[i] for those that time out.
 	m.await(ctx, began, timeout, errs, func(s *cluster.Snapshot, i int) bool {
 		return hasLeaders(s, results[i].Name, 0, results[i].Partitions)
 	})
@@ -41,8 +40,8 @@ func (m *Manager) Create(ctx context.Context, requests []CreateRequest, timeout 
 	return results
 }
 
-// createRelayTopics creates the relay topics among requests, and fills in their results. A relay topic passes its records on to other
-// topics, its targets. It is created last, because the same request may create these targets.
+// createRelayTopics creates the relay topics among requests, and fills in their results. Relay topics are created last, because the
+// same request may create their targets.
 func (m *Manager) createRelayTopics(ctx context.Context, requests []CreateRequest, results []CreateResult, opts createOptions) {
 	var relays []int
 	for i := range requests {
@@ -79,7 +78,7 @@ func (m *Manager) createBatch(ctx context.Context, requests []CreateRequest, opt
 		switch r := &requests[i]; {
 		case len(r.Assignment) > 0:
 			return len(r.Assignment)
-		case r.Partitions == -1: // the request asks for the broker's default
+		case r.Partitions == -1:
 			return int(defaults)
 		default:
 			return int(r.Partitions)
@@ -110,10 +109,8 @@ func forEachByPartitions(n int, partitions func(i int) int, do func(i int)) {
 	})
 }
 
-// maxParallel limits how many topics of one request are written at the same time.
 const maxParallel = 32
 
-// forEach calls do for 0 to n-1, up to maxParallel at the same time.
 func forEach(n int, do func(int)) {
 	slots := make(chan struct{}, maxParallel)
 	var wg sync.WaitGroup

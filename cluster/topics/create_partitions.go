@@ -29,7 +29,6 @@ func (m *Manager) CreatePartitions(ctx context.Context, requests []CreatePartiti
 	// The brokers are read from ZooKeeper at most once for all topics.
 	registered := sync.OnceValues(func() ([]brokerMetadata, error) { return m.registeredBrokers(ctx) })
 	rules := m.newRuleCheck(ctx)
-	// The topics are handled concurrently, with a limit on the total partitions of the topics that are in progress.
 	partitions := func(i int) int { return int(requests[i].Count) }
 	forEachByPartitions(len(requests), partitions, func(i int) {
 		firstNew[i], errs[i] = m.createPartitions(ctx, requests[i], registered, rules, validateOnly)
@@ -43,7 +42,7 @@ func (m *Manager) CreatePartitions(ctx context.Context, requests []CreatePartiti
 }
 
 func (m *Manager) registeredBrokers(ctx context.Context) ([]brokerMetadata, error) {
-	live, _, err := m.zk.Brokers.List(ctx, nil) // sets no watch, and leaves out malformed registrations
+	live, _, err := m.zk.Brokers.List(ctx, nil) // leaves out malformed registrations
 	brokers := make([]brokerMetadata, len(live))
 	for i, b := range live {
 		brokers[i] = brokerMetadata{id: b.ID, rack: b.Rack, rackNameIsEmpty: b.EmptyRack}
@@ -112,19 +111,17 @@ func (m *Manager) createPartitions(ctx context.Context, req CreatePartitionsRequ
 	return first, nil
 }
 
-// checkMayGrow returns an error unless the topic can get more partitions now.
 func (m *Manager) checkMayGrow(ctx context.Context, req CreatePartitionsRequest) error {
 	if !isValidPath(req.Name) {
 		return kerr.UnknownServerError // Kafka's response: its ZooKeeper client rejects the path
 	}
-	if protocol.ValidateTopicName(req.Name) != nil { // no topic can have this name
+	if protocol.ValidateTopicName(req.Name) != nil {
 		return apierror.New(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", req.Name)
 	}
-	// The topic that lists the remote segments of tiered storage must keep its number of partitions.
 	if err := checkTieringTopicExpansion(req.Name); err != nil {
 		return err
 	}
-	if err := m.cfg.CheckNewPartitions(req.Name); err != nil { // the broker's hook, which can forbid new partitions for now
+	if err := m.cfg.CheckNewPartitions(req.Name); err != nil {
 		return err
 	}
 	deleting, err := m.zk.Topics.DeletionRequested(ctx, req.Name)
@@ -134,10 +131,9 @@ func (m *Manager) checkMayGrow(ctx context.Context, req CreatePartitionsRequest)
 	if deleting {
 		return apierror.New(kerr.InvalidTopicException, "The topic is queued for deletion.")
 	}
-	return m.checkRelayExpansion(ctx, req) // a relay topic is allowed to grow only in certain states
+	return m.checkRelayExpansion(ctx, req)
 }
 
-// isValidPath reports whether a topic name can be part of a znode's path.
 func isValidPath(name string) bool {
 	for part := range strings.SplitSeq(name, "/") {
 		if part == "" || part == "." || part == ".." || strings.ContainsRune(part, 0) {
@@ -199,7 +195,7 @@ func checkRequestedAssignment(req CreatePartitionsRequest, old, factor, added in
 		return apierror.New(kerr.InvalidReplicaAssignment, "Increasing the number of partitions by %d but %d assignments provided.",
 			added, len(req.Assignment))
 	}
-	var numbers, factors []int32 // the partitions with a wrong replication factor, and their factors
+	var numbers, factors []int32
 	for i, replicas := range req.Assignment {
 		number := int32(old + i)
 		if len(replicas) == 0 {

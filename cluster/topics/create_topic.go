@@ -17,14 +17,13 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// createOptions is what the creation of one topic gets from the request as a whole.
 type createOptions struct {
 	validateOnly bool
-	refreshNames func() error  // updates the index that finds topics whose names differ only in "." and "_"
-	tiering      *tieringCheck // refuses a topic with tiered storage if brokers lack tiered storage
+	refreshNames func() error
+	tiering      *tieringCheck
 	rules        *ruleCheck
-	// planned is for a relay topic, which passes its records on to other topics. With validateOnly, it has the topics that the same
-	// request would create. The value says whether they are relay topics themselves.
+	// planned is for relay topics. With validateOnly, it has the topics that the same request would create. The value says whether
+	// they are relay topics themselves.
 	planned map[string]bool
 }
 
@@ -33,7 +32,6 @@ func (m *Manager) newCreateOptions(ctx context.Context, validateOnly bool) creat
 	return createOptions{validateOnly: validateOnly, tiering: m.newTieringCheck(ctx), rules: m.newRuleCheck(ctx)}
 }
 
-// createTopic validates and writes one topic.
 func (m *Manager) createTopic(ctx context.Context, req CreateRequest, opts createOptions) CreateResult {
 	result := CreateResult{Name: req.Name}
 	assignment, configs, err := m.plan(ctx, req, opts.refreshNames)
@@ -47,7 +45,7 @@ func (m *Manager) createTopic(ctx context.Context, req CreateRequest, opts creat
 		err = opts.tiering.run(slices.Concat(assignment...))
 	}
 	if err == nil {
-		err = m.checkNewMirrored(ctx, req, configs) // for the topics that a mirror copies from another cluster
+		err = m.checkNewMirrored(ctx, req, configs)
 	}
 	if err != nil {
 		result.Err = err
@@ -89,7 +87,7 @@ func (m *Manager) checkNewByRules(ctx context.Context, req CreateRequest, assign
 	if !errors.Is(refusal, kerr.PolicyViolation) {
 		return refusal
 	}
-	found, err := m.zk.Topics.Assignments(ctx, []string{req.Name}, nil) // nil sets no watch
+	found, err := m.zk.Topics.Assignments(ctx, []string{req.Name}, nil)
 	if err == nil && found[0].Err == nil {
 		return alreadyExists(req.Name)
 	}
@@ -135,11 +133,10 @@ func (m *Manager) plan(ctx context.Context, req CreateRequest, refresh func() er
 	if err := m.settings.ValidateTopicAll(configs); err != nil {
 		return nil, nil, err
 	}
-	addFixedRelayValues(configs) // a relay topic gets fixed settings, such as an unlimited retention
+	addFixedRelayValues(configs)
 	return assignment, configs, nil
 }
 
-// placeNewTopic assigns the replicas of a topic whose request has no assignment.
 func (m *Manager) placeNewTopic(view *cluster.Snapshot, req CreateRequest) ([][]int32, error) {
 	defaults := m.settings.Broker().Topics
 	if req.Partitions == -1 {

@@ -11,8 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/quota"
 )
 
-// Delete requests the deletion of topics, and waits until they are gone from this broker's view, which is its metadata cache.
-// It returns one error or nil for each name, in the same order. The errors include:
+// Delete requests the deletion of topics, and waits until they are gone from the view. It returns one error or nil for each
+// name, in the same order. The errors include:
 //
 //   - kerr.UnknownTopicOrPartition.
 //   - kerr.PolicyViolation for a protected topic.
@@ -42,7 +42,7 @@ func (m *Manager) deleteTopic(ctx context.Context, name string, rules *ruleCheck
 		m.logRefusal("refused to delete a topic", name, err)
 		return err
 	}
-	if err := m.checkMetadataDeletion(ctx, name); err != nil { // may return ErrListsSegments
+	if err := m.checkMetadataDeletion(ctx, name); err != nil {
 		return err
 	}
 	// Deleted partitions count toward the client's quota of partition changes, which ctx carries.

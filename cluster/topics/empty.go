@@ -24,10 +24,10 @@ const (
 )
 
 // checkEmpty returns an error unless the leaders say that a topic has no records. It is called before a topic becomes a relay
-// topic, whose records the broker copies to other topics and then deletes. That must not happen to records that were written
-// while the topic was an ordinary one.
+// topic, whose records the broker forwards and then deletes. That must not happen to records that were written while the topic
+// was an ordinary one.
 func (m *Manager) checkEmpty(ctx context.Context, topic zkmeta.TopicEntry) error {
-	if topic.Err != nil { // the topic could not be read from ZooKeeper
+	if topic.Err != nil {
 		return topic.Err
 	}
 	ctx, cancel := context.WithTimeout(ctx, emptyCheckTimeout)

@@ -17,8 +17,7 @@ type Internal struct {
 	Configs map[string]string
 }
 
-// autoCreateRequest returns the request for a topic that is created automatically. An ordinary topic gets the
-// broker's defaults. An internal topic gets what the optional function Config.Internal returns for it.
+// autoCreateRequest returns the request for a topic that is created automatically.
 func (m *Manager) autoCreateRequest(name string) CreateRequest {
 	cfg := m.settings.Broker()
 	req := CreateRequest{Name: name, Partitions: cfg.Topics.NumPartitions, ReplicationFactor: cfg.Topics.DefaultReplicationFactor}
@@ -48,7 +47,7 @@ func (m *Manager) fitToCluster(name string, t Internal) Internal {
 	replicas, _ := choices.Replicas(name, len(liveBrokers(m.view.Snapshot())))
 	t.ReplicationFactor = max(t.ReplicationFactor, int16(replicas))
 	configured, err := strconv.Atoi(t.Configs[internaltopic.MinInSyncSetting])
-	if err != nil { // the topic inherits the setting
+	if err != nil {
 		return t
 	}
 	minInSync, _ := choices.MinInSync(name, int(t.ReplicationFactor))

@@ -15,12 +15,12 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file has the rules for the topics that a mirror copies from another cluster, the source. Only the mirror may create
-// such a topic, add partitions to it, and give it the source's settings. One of the topic's settings is its mirror state, for example
-// "following" while the mirror copies records. A client can only request another state (see mirror_states.go).
+// This file has the rules for the copies of mirrors. Only the mirror may create a copy, add partitions to it, and give it the
+// source's settings. One of the topic's settings is its mirror state, for example "following" while the mirror copies records. A
+// client can only request another state (see mirror_states.go).
 //
-// The mirror's topic is called a "copy". This cluster can also be the source of a mirror that runs elsewhere. A topic here then has
-// the state "fenced" while it refuses producers because its copy is taking over.
+// This cluster can also be the source of a mirror that runs elsewhere. A topic here then has the state "fenced" while it refuses
+// producers because its copy is taking over.
 
 // StoredTopic is a topic in ZooKeeper.
 type StoredTopic struct {
@@ -32,7 +32,7 @@ type StoredTopic struct {
 // Stored reads the topics from ZooKeeper, but not those whose names are in except. A topic that is being deleted has only
 // Deleting set, and is in the result even if it is in except.
 func (m *Manager) Stored(ctx context.Context, except map[string]bool) (map[string]StoredTopic, error) {
-	names, err := m.zk.Topics.List(ctx, nil) // nil: no watch
+	names, err := m.zk.Topics.List(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func (m *Manager) ConfigureMirrored(ctx context.Context, topic string, state mir
 // checkNewMirrored applies the rules of mirrors to a new topic. A client's topic must have no mirror settings. A mirror's
 // topic gets the id of its source, which must not be in use here.
 func (m *Manager) checkNewMirrored(ctx context.Context, req CreateRequest, configs map[string]string) error {
-	if req.SourceID.IsZero() { // the request comes from a client
+	if req.SourceID.IsZero() {
 		for name := range configs {
 			if mirrorconfig.IsTopicSetting(name) {
 				return errMirrorSetting(name)

@@ -7,15 +7,13 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
-// A mirror copies topics from another cluster, its "source". One mirror may also copy the source's ACLs.
-
 // mirrorACLsLevel is the level of the feature mirror.version that all brokers need before ACLs are copied.
 const mirrorACLsLevel = 2
 
 // checkACLMirror checks a change of the mirrors' definitions from old to next, if it makes a mirror start to copy ACLs.
 func (m *Manager) checkACLMirror(ctx context.Context, old, next map[string]*mirrorconfig.Mirror) error {
 	for name, mirror := range next {
-		oldACLMirror := mirrorconfig.ACLMirror(old, mirror.ClusterID) // the name of the mirror that has copied this source's ACLs
+		oldACLMirror := mirrorconfig.ACLMirror(old, mirror.ClusterID)
 		if mirror.ACLs && name != oldACLMirror {
 			return m.checkMayCopyACLs(ctx, next, mirror) // it refuses a second such mirror, so one call is enough
 		}
@@ -23,7 +21,6 @@ func (m *Manager) checkACLMirror(ctx context.Context, old, next map[string]*mirr
 	return nil
 }
 
-// checkMayCopyACLs returns an error unless mirror, which is one of all, may start to copy ACLs.
 func (m *Manager) checkMayCopyACLs(ctx context.Context, all map[string]*mirrorconfig.Mirror, mirror *mirrorconfig.Mirror) error {
 	for _, other := range all {
 		if other.ACLs && other != mirror {
@@ -40,8 +37,8 @@ func (m *Manager) checkMayCopyACLs(ctx context.Context, all map[string]*mirrorco
 }
 
 // CheckNotSwitched returns an error if any topic of the source clusterID is "switched": it has been promoted, or is being promoted,
-// so that its clients use this cluster. The source may then have an ACL that denies all writes to that topic. A copy of that ACL
-// would lock the clients out here too.
+// so that its clients use this cluster. The source may then have an ACL that denies all writes to that topic. If the mirror copied
+// that ACL, it would lock the clients out here too.
 func (m *Manager) CheckNotSwitched(ctx context.Context, mirrors map[string]*mirrorconfig.Mirror, clusterID string) error {
 	stored, err := m.Stored(ctx, nil) // all topics; err is returned below, unless a topic that was read is switched
 	for _, t := range stored {

@@ -11,12 +11,10 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
-// A mirror copies topics from another cluster, its "source". The definitions of all mirrors are part of the dynamic broker
-// settings. This file reads them, and checks changes to them.
+// The definitions of all mirrors are part of the dynamic broker settings. This file reads them, and checks changes to them.
 
-// parsedMirrors caches the mirrors that were parsed from one snapshot of the settings.
 type parsedMirrors struct {
-	of  *config.Broker // the snapshot
+	of  *config.Broker
 	all map[string]*mirrorconfig.Mirror
 }
 
@@ -66,11 +64,11 @@ func (m *Manager) CheckMirrors(ctx context.Context, before, after map[string]str
 			}
 		}
 	}
-	return m.checkACLMirror(ctx, old, next) // for a mirror that starts to copy ACLs
+	return m.checkACLMirror(ctx, old, next)
 }
 
-// checkMirror checks one definition. old is nil for a new mirror. A definition's Err says why it is invalid. Its Config has
-// settings for the copied topics, which replace the settings that these topics have in the source.
+// checkMirror checks one definition. old is nil for a new mirror. A definition's Config has settings for the copied topics,
+// which replace the settings that these topics have in the source.
 func (m *Manager) checkMirror(ctx context.Context, old, next *mirrorconfig.Mirror) error {
 	sameErrAndConfig := old != nil && fmt.Sprint(old.Err) == fmt.Sprint(next.Err) && maps.Equal(old.Config, next.Config)
 	if sameErrAndConfig && old.OwnRetention() == next.OwnRetention() {
@@ -86,25 +84,22 @@ func (m *Manager) checkMirror(ctx context.Context, old, next *mirrorconfig.Mirro
 	if err := m.settings.ValidateTopicAll(values); err != nil {
 		return err
 	}
-	// All brokers must support what the definition starts to use.
 	switch {
 	case next.OwnRetention() && (old == nil || !old.OwnRetention()):
 		// The copies get a retention of their own. A leader of an earlier release would still delete what the source deletes.
 		return m.checkMirrorLevel(ctx, mirrorconfig.OwnRetentionLevel)
 	case old == nil:
-		const firstLevel = 1 // the broker knows mirrors at all
+		const firstLevel = 1
 		return m.checkMirrorLevel(ctx, firstLevel)
 	}
 	return nil
 }
 
-// checkMirrorLevel returns an error unless every broker has at least this level of the feature mirror.version.
 func (m *Manager) checkMirrorLevel(ctx context.Context, level int16) error {
 	// checkFeature builds its error with the function that it is given. This error needs no code of the protocol.
 	return m.checkFeature(ctx, feature.Mirror, level, fmt.Errorf)
 }
 
-// checkMirrorUnused refuses the removal of a mirror that still copies a topic.
 func (m *Manager) checkMirrorUnused(ctx context.Context, mirror string) error {
 	// Stored may return topics together with an error. A topic that uses the mirror is reported in preference to that error.
 	var skipNone map[string]bool

@@ -14,8 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// This file decides what a client may change in the settings of a topic that a mirror copies from another cluster, the source.
-// The mirror controls two sets of settings:
+// This file decides what a client may change in the settings of a mirror's copy. The mirror controls two sets of settings:
 //
 //   - The state settings, which mirrorconfig.Topic holds, name the mirror and the topic's state, such as "following". A client
 //     may change them only by a valid transition to another state.
@@ -71,15 +70,14 @@ func (m *Manager) applyTransition(ctx context.Context, topic string, oldState mi
 		return refuseConfig("%v", err)
 	}
 	next.WriteTo(overrides)
-	if featureLevel == 0 { // there is nothing more to check, for example because the state stays
+	if featureLevel == 0 {
 		return nil
 	}
 	return m.checkState(ctx, topic, overrides, featureLevel)
 }
 
-// settingsFromMirror returns the settings that a topic gets from the source, or from the definition of its mirror.
 func (m *Manager) settingsFromMirror(t mirrorconfig.Topic) []string {
-	if !t.State.IsCopy() { // no mirror is copying the topic
+	if !t.State.IsCopy() {
 		return nil
 	}
 	// relayconfig.Enable is locked too, because a mirror's topic must not become a relay topic.
@@ -97,7 +95,7 @@ func (m *Manager) checkState(ctx context.Context, topic string, settings map[str
 	if protocol.IsOwnTopic(topic) || relayconfig.Enabled(settings) {
 		return refuseConfig("Mirrors leave out relay topics, and the brokers' own topics.")
 	}
-	if t.State == mirrorconfig.Following && m.Mirrors()[t.Mirror] == nil { // a topic cannot follow a mirror that does not exist
+	if t.State == mirrorconfig.Following && m.Mirrors()[t.Mirror] == nil {
 		return errMirrorSetting(mirrorconfig.TopicState)
 	}
 	return m.checkFeature(ctx, feature.Mirror, level, refuseConfig)
@@ -107,7 +105,6 @@ func refuseConfig(format string, args ...any) error {
 	return apierror.New(kerr.InvalidConfig, format, args...)
 }
 
-// errMirrorSetting returns the error which says that only a mirror can make this change of a setting.
 func errMirrorSetting(name string) error {
 	return refuseConfig("%v", &mirrorconfig.SettingError{Name: name})
 }

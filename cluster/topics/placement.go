@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// brokerMetadata is a broker that may get replicas.
 type brokerMetadata struct {
 	id              int32
 	rack            string // "" means no rack, unless rackNameIsEmpty is true
@@ -18,7 +17,6 @@ type brokerMetadata struct {
 
 func (b brokerMetadata) hasRack() bool { return b.rack != "" || b.rackNameIsEmpty }
 
-// placementStart is where the assignment of replicas starts.
 type placementStart struct {
 	index        int // index of the broker for the first replica of partition 0
 	replicaShift int // determines the distance from the first replica to the second one
@@ -95,7 +93,7 @@ func place(brokers []brokerMetadata, partitions int32, replicas int, from placem
 }
 
 // placeAlsoOnStopped is like place. But if too few brokers are live, stopped ones of Config.AllBrokers get the remaining replicas.
-// They come last in each assignment, and copy the partition when they start.
+// They come last in each assignment, and replicate the partition when they start.
 func (m *Manager) placeAlsoOnStopped(live []brokerMetadata, partitions int32, replicas int, from placementStart) ([][]int32, error) {
 	stopped := slices.DeleteFunc(slices.Clone(m.cfg.AllBrokers), func(id int32) bool {
 		return slices.ContainsFunc(live, func(b brokerMetadata) bool { return b.id == id })
@@ -121,7 +119,7 @@ func placeOne(brokers []brokerMetadata, racks, replicas, first, shift int) []int
 	n := len(brokers)
 	assigned := make([]int32, 1, replicas)
 	assigned[0] = brokers[first].id
-	usedRacks := []string{brokers[first].rack} // the racks that have a replica
+	usedRacks := []string{brokers[first].rack}
 	for step := 0; len(assigned) < replicas; step++ {
 		distance := 1 + (shift*racks+step)%(n-1) // from 1 to n-1, so it never selects the first broker
 		b := brokers[(first+distance)%n]
@@ -143,7 +141,7 @@ func alternateRacks(brokers []brokerMetadata) []brokerMetadata {
 	seenInRack := map[string]int{}
 	type rankedBroker struct {
 		brokerMetadata
-		rankInRack int // 0 for the first broker of its rack, 1 for the second, and so on
+		rankInRack int
 	}
 	ranked := make([]rankedBroker, len(brokers))
 	for i, b := range brokers {

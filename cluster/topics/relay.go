@@ -14,10 +14,10 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// This file checks changes to the settings of relay topics. A relay topic passes copies of its records on to other topics, its "targets".
+// This file checks changes to the settings of relay topics.
 
 // RelayRights authorizes the client that requests a change. It returns an error unless the client is allowed to decide where
-// the records of relayTopic go, and to have them copied to targets. The Manager calls it in the goroutine of its own caller.
+// the records of relayTopic go, and to have them forwarded to targets. The Manager calls it in the goroutine of its own caller.
 // A nil RelayRights allows everything.
 type RelayRights func(relayTopic string, targets []string) error
 
@@ -25,7 +25,6 @@ func invalidRelay(format string, args ...any) error {
 	return apierror.New(kerr.InvalidConfig, "Invalid relay settings: %s.", fmt.Sprintf(format, args...))
 }
 
-// checkStaysRelay refuses to turn a relay topic into an ordinary topic.
 func checkStaysRelay(topic string, before, after map[string]string) error {
 	if relayconfig.Enabled(before) && !relayconfig.Enabled(after) {
 		return invalidRelay("%s is a relay topic, so %s must stay true; to end it, delete the topic when nothing is pending",
@@ -42,7 +41,7 @@ func (m *Manager) checkRelay(ctx context.Context, c overridesChange) error {
 		// With an error, the settings are invalid. Without one, this is an ordinary topic, and there is nothing to check.
 		return err
 	}
-	changed, newlyNamed := c.targets(settings) // the targets of all altered settings, and those among them that are new
+	changed, newlyNamed := c.targets(settings)
 	if c.rights != nil && c.changesRouting() {
 		if err := c.rights(c.topic, changed); err != nil {
 			return err
@@ -60,7 +59,7 @@ func (m *Manager) checkRelay(ctx context.Context, c overridesChange) error {
 }
 
 // checkTargets checks that newly named targets exist, and are ordinary topics. It cannot prevent that a target becomes a relay
-// topic later. That is harmless, because a relay topic refuses the copies from another one.
+// topic later. That is harmless, because a relay topic refuses the records that another one forwards.
 func (m *Manager) checkTargets(ctx context.Context, c overridesChange, targets []string) error {
 	// Read the deletion requests before the topics. The controller deletes a topic's znodes first, and its deletion request last.
 	// If the reads were swapped, a deletion that ends between them would look like an existing topic without a deletion request.
@@ -71,7 +70,7 @@ func (m *Manager) checkTargets(ctx context.Context, c overridesChange, targets [
 			return err
 		}
 	}
-	assignments, err := m.zk.Topics.Assignments(ctx, targets, nil) // shows which topics exist; nil sets no watch
+	assignments, err := m.zk.Topics.Assignments(ctx, targets, nil) // shows which topics exist
 	if err != nil {
 		return err
 	}
@@ -80,7 +79,7 @@ func (m *Manager) checkTargets(ctx context.Context, c overridesChange, targets [
 		return err
 	}
 	for i, target := range targets {
-		isRelay, isPlanned := c.planned[target] // planned: the same request would create the target, but only validates
+		isRelay, isPlanned := c.planned[target]
 		if !isPlanned {
 			isRelay = relayconfig.Enabled(configs[i].Values)
 		}
@@ -107,7 +106,6 @@ func (m *Manager) isInternal(topic string) (internal bool) {
 	return internal
 }
 
-// isRelay reports whether the request is for a relay topic.
 func (r *CreateRequest) isRelay() bool {
 	if !slices.ContainsFunc(r.Configs, func(o ConfigOp) bool { return o.Name == relayconfig.Enable }) {
 		return false
@@ -117,7 +115,7 @@ func (r *CreateRequest) isRelay() bool {
 }
 
 // addFixedRelayValues adds fixed values to the overrides of a relay topic, such as an unlimited retention. They keep the replicas
-// from deleting a record that was not passed on yet.
+// from deleting a record that was not forwarded yet.
 func addFixedRelayValues(overrides map[string]string) {
 	if relayconfig.Enabled(overrides) {
 		maps.Copy(overrides, relayconfig.Required())

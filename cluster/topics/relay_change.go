@@ -8,11 +8,10 @@ import (
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 )
 
-// This file works out what a change of settings means for a relay topic, which passes copies of its records on to "target" topics.
-// A "route" is a setting with a target in its name, and a filter for the records in its value. A few other settings have a target as
-// their value, such as the topic for the records that cannot be passed on.
+// This file works out what a change of settings means for a relay topic. A route is a setting with a target in its name, and a
+// filter for the records in its value. A few other settings have a target as their value, such as the topic for the records that
+// cannot be forwarded.
 
-// overridesChange is a change of the overrides of any topic, whether or not it is a relay topic.
 type overridesChange struct {
 	topic         string
 	before, after map[string]string // before is nil for a new topic; each value in after has been validated
@@ -22,7 +21,6 @@ type overridesChange struct {
 	planned map[string]bool
 }
 
-// makesRelay reports whether the topic becomes a relay topic.
 func (c overridesChange) makesRelay() bool {
 	return relayconfig.Enabled(c.after) && !relayconfig.Enabled(c.before)
 }
@@ -57,13 +55,13 @@ func (c overridesChange) changesRouting() bool {
 func (c overridesChange) targets(settings *relayconfig.Settings) (changed, newlyNamed []string) {
 	for name, target := range settings.NamedTopics() {
 		oldValue, existed := c.before[name]
-		isNew := !existed || c.makesRelay() // in a new relay topic, all settings count as new
+		isNew := !existed || c.makesRelay()
 		switch {
 		case isNew:
 			changed = append(changed, target)
 			newlyNamed = append(newlyNamed, target)
-		case oldValue == c.after[name]: // the setting stays as it is
-		case strings.HasPrefix(name, relayconfig.RoutePrefix): // a route gets another filter
+		case oldValue == c.after[name]:
+		case strings.HasPrefix(name, relayconfig.RoutePrefix):
 			changed = append(changed, target)
 		case strings.TrimSpace(oldValue) != target: // the value is the target, and it differs in more than white space
 			changed = append(changed, target)

@@ -20,9 +20,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// A relay topic passes its records on to other topics. It can hold a record back: a "half message" waits for a commit or rollback,
-// and a "timer" waits for its time. A timer that has an id can be cancelled. Such a commit, rollback or cancel is called a
-// "decision". It is a record too, and must reach the same partition as the record that it decides.
+// A "decision" is the commit or rollback of a half message, or the cancellation of a timer. It is a record too, and must reach the
+// same partition as the record that it decides.
 
 // checkRelayExpansion refuses new partitions for a relay topic where they would do harm. Producers choose the partition by the
 // key, so new partitions send a key to another partition than before. That is harmful in two cases:
@@ -35,7 +34,7 @@ func (m *Manager) checkRelayExpansion(ctx context.Context, req CreatePartitionsR
 		return nil // if the topic exists, it is too new to have records
 	}
 	if int(req.Count) <= len(topic.Partitions) {
-		return nil // the request adds no partition, and planPartitions refuses it
+		return nil
 	}
 	settings, err := m.zk.Configs.Get(ctx, zkmeta.TopicConfig(req.Name))
 	if err != nil {
@@ -55,11 +54,11 @@ func (m *Manager) checkNoObstacles(ctx context.Context, topic *cluster.Topic) er
 	// A partition may have no leader yet, or its leader may still read the log. So the leaders are asked again until the timeout.
 	ctx, cancel := context.WithTimeout(ctx, emptyCheckTimeout)
 	defer cancel()
-	unchecked := map[int32]bool{} // the partitions for which the two cases are not ruled out yet
+	unchecked := map[int32]bool{}
 	for _, p := range topic.Partitions {
 		unchecked[p.ID] = true
 	}
-	var unknown error // why the state of some partition is unknown
+	var unknown error
 	for {
 		decidable, ids, err := m.countObstacles(ctx, topic.Name, unchecked)
 		switch {
@@ -124,7 +123,6 @@ func (m *Manager) countObstacles(ctx context.Context, topic string, unchecked ma
 	return decidable, ids, unknown
 }
 
-// relayReports asks a broker about the partitions of a relay topic that it leads.
 func (m *Manager) relayReports(ctx context.Context, broker int32, topic string) ([]relaystatus.Partition, error) {
 	if m.cfg.Peers == nil {
 		return nil, errors.New("no connections to brokers")
@@ -132,7 +130,6 @@ func (m *Manager) relayReports(ctx context.Context, broker int32, topic string) 
 	send := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 		return m.cfg.Peers.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForReports}, req)
 	}
-	// A broker provides the report as a special configuration of the topic, in its response to DescribeConfigs.
 	got := configreport.Ask[[]relaystatus.Partition](ctx, send, kmsg.ConfigResourceTypeTopic, relaystatus.ConfigName, topic)[topic]
 	if errors.Is(got.Err, configreport.ErrMissing) { // without a report, the broker's partitions stay unchecked
 		return nil, nil

@@ -12,12 +12,12 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file enforces the rules for topics on the changes of single topics. Package topicrules has the rules themselves.
+// This file enforces the rules for topics on the changes of single topics.
 
 // ruleCheck has the rules for all topics of one request. It reads them at their first use. It is safe for concurrent use.
 type ruleCheck struct {
 	rules    func() (*topicrules.Set, error)
-	defaults func() map[string]string // what topics inherit from this broker
+	defaults func() map[string]string
 }
 
 func (m *Manager) newRuleCheck(ctx context.Context) *ruleCheck {
@@ -27,7 +27,6 @@ func (m *Manager) newRuleCheck(ctx context.Context) *ruleCheck {
 	}
 }
 
-// checkNew judges a topic that is about to be created.
 func (c *ruleCheck) checkNew(req CreateRequest, assignment [][]int32, overrides map[string]string) error {
 	isCopy := !req.SourceID.IsZero()
 	if req.ByBroker || isCopy || protocol.IsOwnTopic(req.Name) {
@@ -42,7 +41,6 @@ func (c *ruleCheck) checkNew(req CreateRequest, assignment [][]int32, overrides 
 	})
 }
 
-// checkGrowth judges a request for more partitions.
 func (c *ruleCheck) checkGrowth(req CreatePartitionsRequest, overrides map[string]string) error {
 	if req.ForMirror {
 		return nil
@@ -57,7 +55,6 @@ func (c *ruleCheck) checkGrowth(req CreatePartitionsRequest, overrides map[strin
 	return rules.CheckBounds(topicrules.Change{From: from, To: to})
 }
 
-// checkDeletion returns an error if a topic is protected.
 func (c *ruleCheck) checkDeletion(topic string) error {
 	rules, err := c.rules()
 	if err != nil {
@@ -66,7 +63,6 @@ func (c *ruleCheck) checkDeletion(topic string) error {
 	return rules.CheckDeletion(topic)
 }
 
-// withDefaults returns the change as the rules take it.
 func (c overridesChange) withDefaults(defaults map[string]string) topicrules.Change {
 	return topicrules.Change{
 		From: topicrules.Topic{Name: c.topic, Overrides: c.before, Defaults: defaults},

@@ -44,7 +44,6 @@ func (m *Manager) CheckInherited(ctx context.Context, c dynconfig.BrokerChange) 
 	return m.checkDefaults(ctx, rules, covered, c)
 }
 
-// coveredTopic is a topic that a rule covers.
 type coveredTopic struct {
 	topicrules.Topic
 	protector *topicrules.Rule // nil unless it is protected
@@ -111,7 +110,6 @@ func (m *Manager) checkDefaults(ctx context.Context, rules *topicrules.Set, cove
 	return nil
 }
 
-// with returns the layers with another dynamic configuration.
 func (b brokerLayers) with(dynamic map[string]string, forAll bool) brokerLayers {
 	if forAll {
 		b.forAll = dynamic
@@ -130,7 +128,6 @@ func checkInheritance(rules *topicrules.Set, t coveredTopic, change topicrules.C
 	return rules.CheckBounds(change)
 }
 
-// checkCopies judges the protected copies of the mirrors whose definitions change.
 func checkCopies(covered []coveredTopic, c dynconfig.BrokerChange, defaults map[string]string) error {
 	before := mirrorconfig.Parse(mirrorconfig.ClusterSettings(c.Before))
 	after := mirrorconfig.Parse(mirrorconfig.ClusterSettings(c.After))

@@ -34,7 +34,6 @@ func checkTiered(topic string, before, after map[string]string) error {
 	return nil
 }
 
-// checkTieringTopicExpansion refuses new partitions for the topic that lists the remote segments.
 func checkTieringTopicExpansion(topic string) error {
 	if topic != remoteconfig.MetadataTopicName {
 		return nil
@@ -49,7 +48,6 @@ var ErrListsSegments = apierror.New(kerr.InvalidRequest, "The topic '%s' lists t
 	"Delete all topics with %s=true first.",
 	remoteconfig.MetadataTopicName, remoteconfig.TopicEnable)
 
-// checkMetadataDeletion returns ErrListsSegments if topic is the one that lists the remote segments, and tiered topics exist.
 func (m *Manager) checkMetadataDeletion(ctx context.Context, topic string) error {
 	if topic != remoteconfig.MetadataTopicName {
 		return nil

@@ -34,7 +34,6 @@ type tieringCheck struct {
 	survey func() (tieringSurvey, error)
 }
 
-// tieringSurvey is what is known of the brokers.
 type tieringSurvey struct {
 	answers map[int32]error // for each registered broker; nil if it has tiered storage
 	// blockingStopped has the stopped brokers that stand in the way of any new tiered topic; see blockingStoppedBrokers.
@@ -91,9 +90,9 @@ func (c *tieringCheck) run(replicas []int32) error {
 }
 
 // surveyTiering asks all brokers whether they have tiered storage. It takes the list of brokers from ZooKeeper, because the
-// view (this broker's metadata cache) lags behind.
+// view lags behind.
 func (m *Manager) surveyTiering(ctx context.Context) (s tieringSurvey, err error) {
-	live, unreadable, err := m.zk.Brokers.List(ctx, nil) // nil: no watch
+	live, unreadable, err := m.zk.Brokers.List(ctx, nil)
 	if err != nil {
 		return s, err
 	}
@@ -139,7 +138,7 @@ func (m *Manager) blockingStoppedBrokers(ctx context.Context, registered map[int
 }
 
 const (
-	tieringBackoff = 100 * time.Millisecond // the pause between two requests to a broker
+	tieringBackoff = 100 * time.Millisecond
 	tieringTimeout = 5 * time.Second
 )
 
@@ -175,7 +174,6 @@ func (m *Manager) askTiering(ctx context.Context, id int32) error {
 	return err
 }
 
-// replicasOf returns the brokers of all replicas of a topic.
 func replicasOf(topic zkmeta.TopicEntry) (ids []int32) {
 	for _, p := range topic.Partitions {
 		ids = append(ids, p.Replicas...)

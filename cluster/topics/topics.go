@@ -4,8 +4,9 @@
 //
 // It enforces the operator's rules for topics, which package topicrules explains.
 //
-// Two kinds of topics need further checks. The brokers pass the records of a relay topic on to other
-// topics. A mirror copies topics from another cluster, its source.
+// Relay topics, tiered topics and the copies of mirrors need further checks. Packages relay, tiering and mirror define their
+// words. The overrides of a topic are the settings in which it differs from the broker's defaults. The view is this broker's
+// metadata cache.
 package topics
 
 import (
@@ -55,13 +56,13 @@ type Config struct {
 type Manager struct {
 	cfg        Config
 	zk         *zkmeta.Client
-	view       *cluster.View // this broker's cached metadata of the cluster
+	view       *cluster.View
 	settings   *config.Settings
 	rules      *dynconfig.TopicRules
-	collisions *collisionIndex               // finds names that are too similar to those of existing topics
+	collisions *collisionIndex
 	mirrors    atomic.Pointer[parsedMirrors] // caches the definitions of the mirrors, which are parsed from settings
 
-	refusalLines loglimit.Limit // for logRefusal
+	refusalLines loglimit.Limit
 
 	mu       sync.Mutex
 	creating map[string]bool // the topics that are being created automatically; guarded by mu
@@ -129,7 +130,6 @@ type CreatePartitionsRequest struct {
 	ForMirror  bool      // a mirror sends the request, because the source topic has got more partitions
 }
 
-// liveBrokers returns the live brokers, sorted by id.
 func liveBrokers(s *cluster.Snapshot) []brokerMetadata {
 	brokers := make([]brokerMetadata, len(s.Brokers()))
 	for i, b := range s.Brokers() {

@@ -59,7 +59,7 @@ func (m *Manager) checkName(ctx context.Context, name string, refresh func() err
 // without gaps, and all must have the same number of replicas, on different brokers. As in
 // Kafka, the brokers need not be alive. byPartition has the replicas of each partition number; the result has them as a list.
 func checkAssignment(byPartition map[int32][]int32) ([][]int32, error) {
-	var factors []int // the distinct numbers of replicas
+	var factors []int
 	for _, replicas := range byPartition {
 		if !slices.Contains(factors, len(replicas)) {
 			factors = append(factors, len(replicas))
@@ -102,7 +102,6 @@ func assignmentText(byPartition map[int32][]int32) string {
 	return "HashMap(" + strings.Join(parts, ", ") + ")"
 }
 
-// configValues turns a list of configuration values into a map.
 func configValues(ops []ConfigOp) (map[string]string, error) {
 	values := make(map[string]string, len(ops))
 	var nulls []string
@@ -122,7 +121,7 @@ func configValues(ops []ConfigOp) (map[string]string, error) {
 // checkFeature returns an error unless every broker has at least the given level of a feature. The function refuse builds that error
 // from a format and its arguments. The levels are read from the brokers' registrations, because the znode /feature lags behind those.
 func (m *Manager) checkFeature(ctx context.Context, name string, level int16, refuse func(string, ...any) error) error {
-	live, unreadable, err := m.zk.Brokers.List(ctx, nil) // nil: no watch
+	live, unreadable, err := m.zk.Brokers.List(ctx, nil)
 	if err != nil {
 		return err
 	}

@@ -9,12 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// This file decodes UpdateMetadata requests. An ordinary request has NoStep. Gracchus adds tagged fields, with which a controller
-// brings a broker up to date without sending it all partitions. That takes several requests:
-//
-//  1. StepChanges has the partitions for which the controller expects the broker to have an old state.
-//  2. StepCompare has a checksum for each "bucket" of topics. The broker responds with the buckets whose checksums differ from its own.
-//  3. StepPart has the topics of those buckets. The last such request has StepLast instead.
+// This file decodes UpdateMetadata requests. steps.go explains the requests that carry a whole state.
 
 // Request is a decoded request.
 type Request struct {
@@ -105,9 +100,9 @@ type decoder struct {
 }
 
 func (d *decoder) header() Header {
-	h := Header{ControllerID: d.Int32(), BrokerEpoch: -1} // -1: the version has no broker epoch
+	h := Header{ControllerID: d.Int32(), BrokerEpoch: -1}
 	if d.version >= 8 {
-		d.Bool() // skips the field IsKRaftController
+		d.Bool()
 	}
 	h.ControllerEpoch = d.Int32()
 	if d.version >= 5 {
@@ -163,11 +158,11 @@ func (d *decoder) partition() (p cluster.Partition) {
 	}
 	d.Tags(func(tag int, field []byte) bool {
 		switch tag {
-		case elrTag: // the eligible leader replicas
+		case elrTag:
 			const flexible = true // only flexible versions have tagged fields
 			r := wire.NewReader(field, flexible)
 			p.ELR = decodeIDs(&r) // a malformed ELR counts as empty
-		case afterUncleanTag: // not all replicas have caught up since an unclean election
+		case afterUncleanTag:
 			p.AfterUnclean = true
 		}
 		return true
@@ -205,7 +200,7 @@ func (d *decoder) brokers() []cluster.Broker {
 }
 
 func (d *decoder) endpoints() []cluster.Endpoint {
-	if d.version == 0 { // a broker has one endpoint, which is PLAINTEXT
+	if d.version == 0 {
 		e := cluster.Endpoint{Listener: securityProtocols[0], SecurityProtocol: securityProtocols[0]}
 		e.Host = string(d.String())
 		e.Port = d.Int32()

@@ -18,9 +18,7 @@ const Version = 8
 
 // Gracchus adds these tagged fields. Kafka ignores them. Tags in different structures may have the same number.
 //
-// stepTag and lackingTag serve the transfer of the whole state, which takes several requests, its "steps". The topics are divided
-// into buckets. In the step StepCompare, the controller sends a checksum of each bucket. A broker "lacks" the buckets for which it
-// computes another checksum.
+// stepTag and lackingTag serve the transfer of the whole state; see Step.
 const (
 	elrTag          = 10_000 // on a partition: its eligible leader replicas, as an array of broker ids
 	afterUncleanTag = 10_001 // on a partition, as an empty field: not all replicas have caught up since an unclean election
@@ -70,7 +68,7 @@ func (e *Partitions) Add(p *cluster.Partition) {
 func (e *Partitions) Reset() { *e = Partitions{Bytes: e.Bytes[:0]} }
 
 func appendPartitionTags(b []byte, p *cluster.Partition) []byte {
-	countAt := len(b) // the byte at this position counts the tagged fields
+	countAt := len(b)
 	b = append(b, 0)
 	if len(p.ELR) > 0 {
 		b[countAt]++

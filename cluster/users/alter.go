@@ -99,7 +99,6 @@ func (c Change) check() error {
 	return nil
 }
 
-// alter makes the changes of one user in a single write.
 func (m *Manager) alter(ctx context.Context, user string, changes []Change) error {
 	tried := false
 	return m.update(ctx, user, func(config map[string]string) error {
@@ -164,7 +163,6 @@ func (m *Manager) Delete(ctx context.Context, user string, mechanisms []scram.Me
 	return deleted, err
 }
 
-// update changes the configuration of a user and tells all brokers.
 func (m *Manager) update(ctx context.Context, user string, edit func(config map[string]string) error) error {
 	entity := zkmeta.UserConfig(user)
 	err := m.zk.Update(ctx, entity, edit)

@@ -1,9 +1,9 @@
 // Package acl decides what clients may do, in the same way as Kafka's AclAuthorizer, and with the networks of Kafka 4.4.
 //
-// An ACL allows or denies an operation on a resource to a principal from a host. A [Snapshot] has
-// all ACLs of the cluster and does not change. A [Subject] is one client, as the ACLs of one
-// snapshot see it. All decisions are pure: package cluster/acls reads the ACLs from ZooKeeper and
-// makes the snapshots.
+// An ACL (a [Binding]) allows or denies an operation on a resource to a principal from a host. It consists of a pattern, which
+// selects resources by a name or a prefix, and an entry, which has the rest. A [Snapshot] has all ACLs of the cluster and does
+// not change. A [Subject] is one client, as the ACLs of one snapshot see it. All decisions are pure: package cluster/acls reads
+// the ACLs from ZooKeeper and makes the snapshots.
 //
 // A snapshot indexes the ACLs of a resource by principal and host, and combines the operations of ACLs with the same
 // principal and host into sets. A decision therefore takes only a few map lookups, whether there is one ACL or ten thousand,

@@ -3,7 +3,7 @@ package acl
 import "github.com/gracchus-mq/gracchus/security"
 
 // Cache remembers which operations the ACLs allow one client (the subject) on each topic. Most clients use few topics, again and
-// again. A Snapshot is one immutable version of the ACLs. One goroutine owns the cache. The zero Cache allows nothing.
+// again. One goroutine owns the cache. The zero Cache allows nothing.
 type Cache struct {
 	subject Subject
 	id      *identity // identifies the snapshot from which the decisions come, without keeping it in memory

@@ -28,7 +28,6 @@ func (f *Filter) MatchesPattern(p Pattern) bool {
 	return sameKind && sameName
 }
 
-// appliesToOtherName reports whether the pattern is a prefix of the name, or the wildcard.
 func (p Pattern) appliesToOtherName(name string) bool {
 	if p.Kind == Prefixed {
 		return strings.HasPrefix(name, p.Name)

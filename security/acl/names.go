@@ -76,7 +76,6 @@ var (
 // ResourceTypes are the types that a resource can have.
 var ResourceTypes = [...]ResourceType{Topic, Group, Cluster, TransactionalID, DelegationToken, User}
 
-// name returns names[i], or "Unknown" if i is out of range.
 func name(names []string, i int8) string {
 	if i < 0 || int(i) >= len(names) {
 		return names[0]

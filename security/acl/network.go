@@ -38,7 +38,6 @@ func CheckNetwork(host string) error {
 	return err
 }
 
-// networkAdvice says how to correct a malformed network.
 func networkAdvice(host string) error {
 	text, _, _ := strings.Cut(host, "/")
 	addr, err := netip.ParseAddr(text)
@@ -68,12 +67,11 @@ func addressesOf(host string) netip.Prefix {
 	if NamesNetwork(host) {
 		return networkOf(host)
 	}
-	addr, _ := netip.ParseAddr(host) // the zero Addr yields an invalid Prefix
+	addr, _ := netip.ParseAddr(host)
 	addr = addr.Unmap()
 	return netip.PrefixFrom(addr, addr.BitLen()) // PrefixFrom drops a zone
 }
 
-// contains reports whether a network has all the addresses.
 func contains(network, addresses netip.Prefix) bool {
 	return network.Bits() <= addresses.Bits() && network.Contains(addresses.Addr())
 }

@@ -4,7 +4,6 @@ package acl
 // Kafka's responses.
 type Operations uint32
 
-// allOperations is the set of all operations.
 const allOperations = ^Operations(0)
 
 // SetOf returns the set of these operations. If one of them is All, the set has every operation.
@@ -32,7 +31,6 @@ func (s Operations) implied() Operations {
 	return s
 }
 
-// supported has the operations that exist for each type of resource.
 var supported = map[ResourceType]Operations{
 	Topic:           SetOf(Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, AlterConfigs),
 	Group:           SetOf(Read, Delete, Describe),

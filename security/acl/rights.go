@@ -27,7 +27,7 @@ var TheCluster = Pattern{Type: Cluster, Kind: Literal, Name: ClusterName}
 func (s *Snapshot) Deciding(principal security.Principal) []Pattern {
 	var patterns []Pattern
 	switch {
-	case s.supers[principal]: // a super user has the same rights everywhere
+	case s.supers[principal]:
 	case s.policy.AllowUnlisted:
 		// Resources without any ACL are open to all. So even an ACL for another principal changes this principal's rights.
 		for p := range s.rules.all() {
@@ -35,7 +35,7 @@ func (s *Snapshot) Deciding(principal security.Principal) []Pattern {
 		}
 	default:
 		for _, t := range ResourceTypes {
-			patterns = slices.AppendSeq(patterns, s.patternsFor(principal, t)) // those with an ACL for this principal or for everyone
+			patterns = slices.AppendSeq(patterns, s.patternsFor(principal, t))
 		}
 	}
 	// The wildcard of each type stands for all resources that no other pattern covers.
@@ -94,7 +94,6 @@ func surrounding(host string, named map[netip.Prefix]string) string {
 // Hosts returns Any, and then the other hosts in the ACLs that apply to all resources of a pattern.
 func (s *Snapshot) Hosts(p Pattern) []string {
 	hosts := map[string]bool{}
-	// matching calls the function with the ACLs of each pattern that covers the resource.
 	s.matching(p.Type, p.example(), func(r *rules) {
 		for _, e := range r.entries {
 			hosts[e.Host] = true

@@ -28,14 +28,12 @@ type rules struct {
 // fewEntries is the largest number of ACLs that a lookup compares one by one, without an index.
 const fewEntries = 8
 
-// hosts are the ACLs of one pattern and principal.
 type hosts struct {
 	all      effect            // of the ACLs for the host "*"
 	some     map[string]effect // of the ACLs for a single host, by host; nil if there are none
 	networks *networks         // nil if there are none
 }
 
-// from returns the effect on a client that connects from host.
 func (h hosts) from(host string) effect {
 	e := h.all
 	if h.some != nil {
@@ -102,7 +100,6 @@ func networksOf(entries []Entry) []netip.Prefix {
 	return all
 }
 
-// effect returns what the ACL says about its principal and host.
 func (a *Entry) effect() (e effect) {
 	switch a.Permission {
 	case Allow:

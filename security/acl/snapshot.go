@@ -9,13 +9,13 @@ import (
 	"github.com/gracchus-mq/gracchus/security"
 )
 
-// Snapshot is an immutable state of all ACLs. A Pattern selects resources by a name or a prefix, and an Entry is one ACL of a
-// pattern. A trie is an immutable map: trie.with and trie.without return a changed copy that shares most of its memory.
+// Snapshot is an immutable state of all ACLs. A trie is an immutable map: trie.with and trie.without return a changed copy that
+// shares most of its memory.
 type Snapshot struct {
 	id     *identity // differs for each snapshot, so that a cache of authorization results can notice a change of the ACLs
 	policy Policy
-	supers map[security.Principal]bool // the super users
-	rules  trie[Pattern, *rules]       // the ACLs of every pattern that has some
+	supers map[security.Principal]bool
+	rules  trie[Pattern, *rules]
 	// prefixes has the distinct lengths of the prefixed patterns of each resource type. With the lengths 3 and 6, the
 	// prefixed patterns that match "orders.eu" are found with two lookups in rules: "ord" and "orders".
 	prefixes map[ResourceType][]prefixLength
@@ -27,7 +27,6 @@ type Snapshot struct {
 // prefixLength is a length of prefixes, and the number of patterns with it.
 type prefixLength struct{ length, patterns int }
 
-// listing is the key of Snapshot.listed.
 type listing struct {
 	principal security.Principal
 	of        ResourceType
@@ -79,7 +78,6 @@ func (s *Snapshot) replace(p Pattern, entries []Entry) {
 	if len(old) == 0 {
 		s.countPrefix(p, 1)
 	}
-	// Update s.listed for the principals that the pattern's ACLs no longer name, or name for the first time.
 	before := principalsOf(old)
 	after := principalsOf(entries)
 	for principal := range before {
@@ -121,9 +119,9 @@ func (s *Snapshot) countPrefix(p Pattern, n int) {
 	lengths := s.prefixes[p.Type]
 	i := slices.IndexFunc(lengths, func(l prefixLength) bool { return l.length == len(p.Name) })
 	switch {
-	case i < 0: // the first pattern of this length
+	case i < 0:
 		s.prefixes[p.Type] = append(lengths, prefixLength{len(p.Name), n})
-	case lengths[i].patterns+n == 0: // the last pattern of this length is removed
+	case lengths[i].patterns+n == 0:
 		s.prefixes[p.Type] = slices.Delete(lengths, i, i+1)
 	default:
 		lengths[i].patterns += n
@@ -143,7 +141,6 @@ func (s *Snapshot) patternsFor(principal security.Principal, t ResourceType) ite
 	}
 }
 
-// matching passes the rules of each pattern that matches a resource to the callback.
 func (s *Snapshot) matching(t ResourceType, name string, do func(*rules)) {
 	if r := s.rules.get(Pattern{Type: t, Kind: Literal, Name: name}); r != nil {
 		do(r)

@@ -2,11 +2,10 @@ package acl
 
 import "github.com/gracchus-mq/gracchus/security"
 
-// Subject is a client together with one Snapshot, an immutable state of all ACLs. Its methods decide what the client may do.
-// If two Subjects are equal, the same decisions apply to them. The zero Subject is allowed nothing. Any goroutine may use a Subject.
+// Subject is a client together with one Snapshot. Its methods decide what the client may do. If two Subjects are equal, the same
+// decisions apply to them. The zero Subject is allowed nothing. Any goroutine may use a Subject.
 //
-// Each ACL belongs to a Pattern, which is a literal name, a prefix, or Any ("*") for all resources of a type. Some operations imply
-// others: for example, Read implies Describe. A denial wins over a permission.
+// A denial wins over a permission. Some operations imply others: for example, Read implies Describe.
 type Subject struct {
 	snapshot     *Snapshot
 	principal    security.Principal
@@ -62,10 +61,10 @@ func (s Subject) evaluate(t ResourceType, name string) (allowed Operations, isUn
 	if s.unrestricted {
 		return allOperations, false
 	}
-	if s.snapshot == nil { // the zero Subject
+	if s.snapshot == nil {
 		return 0, false
 	}
-	var e effect // the allowed and the denied operations as bit sets, summed over all patterns that match the name
+	var e effect
 	hasACL := false
 	s.snapshot.matching(t, name, func(r *rules) {
 		hasACL = true
@@ -135,7 +134,6 @@ func (s Subject) covered(o Operation, p Pattern) bool {
 
 func (s Subject) denies(o Operation, p Pattern) bool { return s.effectOf(p).denied.Has(o) }
 
-// effectOf returns what the ACLs of one pattern say about the subject.
 func (s Subject) effectOf(p Pattern) effect {
 	if r := s.snapshot.rules.get(p); r != nil {
 		return r.effectOn(s.principal, s.host)

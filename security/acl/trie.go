@@ -26,7 +26,7 @@ type trieItem[K comparable, V any] struct {
 const (
 	trieBits     = 4
 	trieMask     = 1<<trieBits - 1
-	trieHashBits = 64 // the size of a hash
+	trieHashBits = 64
 	// maxLeaf is the number of items above which a leaf is divided, if the hash has bits left.
 	maxLeaf = 16
 )
@@ -57,14 +57,12 @@ func (t trie[K, V]) get(key K) (value V) {
 
 func (t trie[K, V]) empty() bool { return t.root == nil }
 
-// with returns a map in which key has this value.
 func (t trie[K, V]) with(key K, value V) trie[K, V] {
 	item := trieItem[K, V]{hash: maphash.Comparable(trieSeed, key), key: key, value: value}
 	const shift, add = 0, true
 	return trie[K, V]{root: t.root.change(item, shift, add)}
 }
 
-// without returns a map without key.
 func (t trie[K, V]) without(key K) trie[K, V] {
 	item := trieItem[K, V]{hash: maphash.Comparable(trieSeed, key), key: key}
 	const shift, add = 0, false
@@ -75,15 +73,14 @@ func (t trie[K, V]) without(key K) trie[K, V] {
 // shift is the number of bits of the hash that the levels above have used. An empty subtree is nil, both as n and as the result.
 func (n *trieNode[K, V]) change(item trieItem[K, V], shift int, add bool) *trieNode[K, V] {
 	if n != nil && n.children != nil {
-		children := *n.children // copies the array
+		children := *n.children
 		i := (item.hash >> shift) & trieMask
 		children[i] = children[i].change(item, shift+trieBits, add)
-		if children == [1 << trieBits]*trieNode[K, V]{} { // all children are nil
+		if children == [1 << trieBits]*trieNode[K, V]{} {
 			return nil
 		}
 		return &trieNode[K, V]{children: &children}
 	}
-	// n is a leaf, or empty. Copy its items without the key.
 	var items []trieItem[K, V]
 	if n != nil {
 		items = append(make([]trieItem[K, V], 0, len(n.items)+1), n.items...)

@@ -40,7 +40,7 @@ const maxLines = 10_000
 
 // Log is the audit log. It is safe for concurrent use.
 type Log struct {
-	logsAllowed bool // Config.Allowed
+	logsAllowed bool
 	level       func() (slog.Level, bool)
 	file        *file // nil if there is none
 	toFile      output
@@ -48,7 +48,6 @@ type Log struct {
 	budgets     budgets
 }
 
-// output is a place to which lines can go.
 type output struct {
 	decisions     *slog.Logger
 	decisionLimit loglimit.Limit
@@ -83,7 +82,6 @@ func (l *Log) Close() {
 	}
 }
 
-// output returns the place to which lines go now.
 func (l *Log) output() *output {
 	if l.file == nil || l.file.unusable.Load() {
 		return &l.toBrokerLog
@@ -158,7 +156,6 @@ func (l *Log) Record(e *Event) {
 	out.decisions.LogAttrs(context.Background(), slog.LevelInfo, what, attrs...)
 }
 
-// maxText is how many bytes of a name are logged.
 const maxText = 300
 
 func short(name string) string { return text.Truncate(name, maxText) }

@@ -12,7 +12,6 @@ import (
 // This file limits the bytes of the lines about changes. Each user at each address has its own accounts, so a flood hides only
 // lines of its author. The client id does not count, because a client can choose a new one for each request.
 
-// kind is a kind of changes with a separate budget.
 type kind int
 
 const (
@@ -38,7 +37,6 @@ const (
 	reportAfter = time.Minute
 )
 
-// account identifies a budget.
 type account struct {
 	principal security.Principal
 	host      string
@@ -58,7 +56,6 @@ func accountOf(by *Author, c *Change) account {
 	return a
 }
 
-// describe says what the account pays for.
 func (a account) describe() string {
 	switch a.kind {
 	case refusedChanges:
@@ -69,14 +66,12 @@ func (a account) describe() string {
 	return "changes"
 }
 
-// balance is the state of an account.
 type balance struct {
 	spent   float64 // bytes that the account has not got back yet
 	at      time.Time
 	missing int // dropped lines that are not reported yet
 }
 
-// refill gives back the bytes for the time since the last call.
 func (b *balance) refill(k kind, now time.Time) {
 	b.spent = max(b.spent-now.Sub(b.at).Hours()*allowances[k].hourly, 0)
 	b.at = now
@@ -111,7 +106,6 @@ func (bs *budgets) spend(a account, bytes int) bool {
 	return false
 }
 
-// balanceOf finds or adds the balance of an account.
 func (bs *budgets) balanceOf(a account, now time.Time) *balance {
 	if b := bs.balances[a]; b != nil {
 		return b
@@ -131,7 +125,6 @@ func (bs *budgets) balanceOf(a account, now time.Time) *balance {
 	return bs.balances[a]
 }
 
-// sweep removes the accounts that have got all their bytes back.
 func (bs *budgets) sweep(now time.Time) {
 	bs.sweptAt = now
 	maps.DeleteFunc(bs.balances, func(a account, b *balance) bool {

@@ -148,7 +148,6 @@ func escapedSize(s string) int {
 	return size
 }
 
-// reportMissing writes how many lines an account could not pay for.
 func (l *Log) reportMissing(a account, lines int) {
 	l.output().changes.Warn("lines are missing", "lines", lines, "reason", "too many "+a.describe(),
 		"principal", short(a.principal.String()), "host", a.host)

@@ -23,16 +23,16 @@ import (
 // written. The broker then deletes nothing, because a client could otherwise erase its own lines with a flood.
 type file struct {
 	path     string
-	maxBytes int64          // the size at which the file is full; 0 means no limit
-	log      *slog.Logger   // the broker's ordinary log, for errors
-	failures loglimit.Limit // limits the rate of error messages in log
+	maxBytes int64 // the size at which the file is full; 0 means no limit
+	log      *slog.Logger
+	failures loglimit.Limit
 	unusable atomic.Bool
 	running  async.Group
 
 	mu      sync.Mutex
-	queued  []byte        // the lines that wait for the disk
-	dropped int           // lines for which the queue had no room
-	wake    chan struct{} // has a value if lines may be queued
+	queued  []byte // the lines that wait for the disk
+	dropped int    // lines for which the queue had no room
+	wake    chan struct{}
 }
 
 // A line is dropped if this many bytes wait for the disk. The limit for decisions is lower, so that they leave room for changes.
@@ -41,7 +41,6 @@ const (
 	maxQueuedForChanges   = maxQueuedForDecisions + changeBurst
 )
 
-// recheckEvery is how often the goroutine looks whether an unusable file has become usable.
 const recheckEvery = time.Second
 
 // openFile starts the goroutine. If the file cannot be opened, that is an error only if mustOpen is set.
@@ -51,7 +50,7 @@ func openFile(path string, maxBytes int64, mustOpen bool, log *slog.Logger) (*fi
 		return nil, err
 	}
 	f := &file{path: path, maxBytes: maxBytes, log: log, wake: make(chan struct{}, 1)}
-	open = f.write(open, nil) // finds out whether the file is usable
+	open = f.write(open, nil)
 	f.running.Go(func(ctx context.Context) { f.run(ctx, open) })
 	return f, nil
 }
@@ -64,7 +63,6 @@ func appendTo(path string) (*os.File, error) {
 	return f, nil
 }
 
-// queueWriter adds lines to the queue of a file.
 type queueWriter struct {
 	file      *file
 	maxQueued int
@@ -147,14 +145,12 @@ func (f *file) write(open *os.File, lines []byte) *os.File {
 	return open
 }
 
-// rescue writes lines that the file has not taken to the broker's log.
 func (f *file) rescue(lines []byte) {
 	for line := range bytes.Lines(lines) {
 		f.log.Warn("a line is missing in the audit file", "line", string(bytes.TrimSpace(line)))
 	}
 }
 
-// checkSize returns an error if the file is full.
 func (f *file) checkSize(open *os.File) error {
 	info, err := open.Stat()
 	if err != nil {
@@ -166,7 +162,6 @@ func (f *file) checkSize(open *os.File) error {
 	return nil
 }
 
-// isAt reports whether path still names the open file.
 func isAt(open *os.File, path string) bool {
 	now, err := os.Stat(path)
 	if err != nil {

@@ -26,7 +26,6 @@ type Credentials struct {
 
 // NewClient returns this broker's side of a SASL exchange with the broker at host.
 func NewClient(ctx context.Context, m config.Mechanism, host string, own Credentials) (sasl.Client, error) {
-	// option returns an option of the mechanism's login module in the JAAS configuration, or "".
 	option := func(name string) string {
 		const anyModule = ""
 		value, _ := jaas.Option(m.Logins, anyModule, name)
@@ -61,7 +60,7 @@ type Conn struct {
 
 // Authenticate authenticates a new connection. The function begin creates the SASL client, now and for each reauthentication.
 func Authenticate(ctx context.Context, nc net.Conn, clientID string, begin func(context.Context) (sasl.Client, error)) (*Conn, error) {
-	deadline, _ := ctx.Deadline() // zero if there is none
+	deadline, _ := ctx.Deadline()
 	if err := nc.SetDeadline(deadline); err != nil {
 		return nil, err
 	}

@@ -18,7 +18,6 @@ import (
 // RoundTrip sends a request, whose version is set, and returns the response.
 type RoundTrip func(kmsg.Request) (kmsg.Response, error)
 
-// maxResponse is the size limit of the responses during authentication.
 const maxResponse = 1 << 20
 
 // RoundTripOn returns a function that sends requests on a connection that nobody else uses.
@@ -57,7 +56,6 @@ func exchange(client sasl.Client, send RoundTrip) (lifetime time.Duration, err e
 	if err := sendHandshake(client.Mechanism(), send); err != nil {
 		return 0, err
 	}
-	// Exchange tokens until the mechanism is done. Its last step may still have a token to send.
 	var response []byte
 	for {
 		token, done, err := client.Step(response)

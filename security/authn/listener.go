@@ -47,7 +47,6 @@ func New(cfg Config) (*Listener, error) {
 	return l, nil
 }
 
-// serverOf returns the function that creates the server's side of one authentication with the mechanism m.
 func serverOf(cfg Config, m config.Mechanism) (func() (sasl.Server, error), error) {
 	switch m.Name {
 	case sasl.Plain:
@@ -79,7 +78,7 @@ var ErrNoPasswords = errors.New("no mechanism with a password is enabled: PLAIN,
 // password and do not speak SASL. It plays both sides of an authentication in memory, with each mechanism that uses passwords,
 // until one succeeds.
 func (l *Listener) CheckPassword(user, password string) error {
-	lastErr := ErrNoPasswords // the result if no mechanism is tried
+	lastErr := ErrNoPasswords
 	for _, name := range l.names {
 		var client sasl.Client
 		if name == sasl.Plain {
@@ -87,7 +86,7 @@ func (l *Listener) CheckPassword(user, password string) error {
 		} else if m, err := scram.ParseMechanism(name); err == nil {
 			client = scram.NewClient(scram.ClientConfig{Mechanism: m, User: user, Password: password})
 		} else {
-			continue // the mechanism uses no passwords
+			continue
 		}
 		server, err := l.Begin(name)
 		if err == nil {
@@ -101,7 +100,6 @@ func (l *Listener) CheckPassword(user, password string) error {
 	return lastErr
 }
 
-// runExchange passes the tokens of an exchange between both sides until it has ended.
 func runExchange(client sasl.Client, server sasl.Server) error {
 	var response []byte
 	for {

@@ -25,10 +25,10 @@ func NewClient(a Account) sasl.Client {
 	return &client{exchange: exchange{user: a.User, password: a.Password, uri: a.Service + "/" + a.Host, cnonce: rand.Text()}}
 }
 
-// client is the client's side of one exchange. The embedded exchange collects the values from which both proofs are computed.
+// client is the client's side of one exchange.
 type client struct {
 	exchange
-	step int // the number of calls of Step
+	step int
 }
 
 func (*client) Mechanism() string { return Mechanism }
@@ -48,7 +48,6 @@ func (c *client) Step(fromServer []byte) (token []byte, done bool, err error) {
 	return nil, false, errors.New("the DIGEST-MD5 exchange is over")
 }
 
-// respond computes the response to the server's challenge.
 func (c *client) respond(challenge []byte) ([]byte, error) {
 	if len(challenge) == 0 {
 		return nil, errors.New("the server has not begun a DIGEST-MD5 exchange: it has no users with passwords")
@@ -70,7 +69,7 @@ func (c *client) respond(challenge []byte) ([]byte, error) {
 		",username=" + quote(c.user) +
 		",realm=" + quote(c.realm) +
 		",nonce=" + quote(c.nonce) +
-		",nc=" + count + // how often this nonce has been used: always once
+		",nc=" + count +
 		",cnonce=" + quote(c.cnonce) +
 		",digest-uri=" + quote(c.uri) +
 		",maxbuf=65536" + // the RFC's default
@@ -79,7 +78,6 @@ func (c *client) respond(challenge []byte) ([]byte, error) {
 	return []byte(response), nil
 }
 
-// hasAuth reports whether a comma-separated list of qop values includes "auth".
 func hasAuth(qops string) bool {
 	for qop := range strings.SplitSeq(qops, ",") {
 		if strings.EqualFold(strings.TrimSpace(qop), "auth") {
@@ -89,7 +87,6 @@ func hasAuth(qops string) bool {
 	return false
 }
 
-// check makes sure that the server knows the password, too.
 func (c *client) check(response []byte) error {
 	given, err := parse(response)
 	if err != nil {

@@ -65,7 +65,7 @@ func parseValue(text string) (value, rest string, ok bool) {
 			b.WriteByte(c)
 		}
 	}
-	return "", "", false // the closing quote is missing
+	return "", "", false
 }
 
 var escapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)

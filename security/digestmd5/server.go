@@ -26,11 +26,11 @@ func (u Users) NewServer() sasl.Server {
 	return &server{users: u, exchange: exchange{realm: u.Host, uri: u.Service + "/" + u.Host, nonce: rand.Text()}}
 }
 
-// server is the server's side of one exchange. The embedded exchange collects the values from which both proofs are computed.
+// server is the server's side of one exchange.
 type server struct {
 	users Users
 	exchange
-	step int // the number of calls of Step
+	step int
 }
 
 func (s *server) Step(token []byte) (response []byte, done bool, err error) {
@@ -47,7 +47,6 @@ func (s *server) Step(token []byte) (response []byte, done bool, err error) {
 	return nil, false, errors.New("a DIGEST-MD5 exchange begins with an empty token, and has two")
 }
 
-// check checks the client's response.
 func (s *server) check(response []byte) error {
 	given, err := parse(response)
 	if err != nil {

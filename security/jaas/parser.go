@@ -41,7 +41,6 @@ func (p *parser) text() (string, bool) {
 	return p.token.text, p.token.kind == word || slices.Contains(p.syntax.quotes, p.token.kind)
 }
 
-// wrong returns a syntax error with the position of the next token.
 func (p *parser) wrong(why string) error {
 	return fmt.Errorf("%s: %s", p.position(p.token.at), why)
 }
@@ -145,7 +144,7 @@ func (p *parser) option() (name, value string, err error) {
 	if !ok {
 		return "", "", p.wrong("the value of an option must come here; " + quoting)
 	}
-	if p.syntax.expands { // only in a file
+	if p.syntax.expands {
 		if value, err = p.expand(value); err != nil {
 			return "", "", err
 		}

@@ -24,7 +24,6 @@ var (
 // number, and not as a word.
 func (s *syntax) begins(r rune) bool { return s.continues(r) && !isNumeric(r) }
 
-// continues reports whether r can be part of a word.
 func (s *syntax) continues(r rune) bool {
 	isLetter := (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || r >= 0xa0 // Java counts all from U+00A0 on as letters
 	return isLetter || isNumeric(r) || strings.ContainsRune(s.marks, r)
@@ -66,7 +65,6 @@ func (t *tokenizer) read() rune {
 	return r
 }
 
-// scan returns the next token.
 func (t *tokenizer) scan() token {
 	t.skip()
 	start := t.at
@@ -132,7 +130,6 @@ func (t *tokenizer) quoted(quote rune) string {
 	}
 }
 
-// escaped reads the text after a backslash, and returns the character that it stands for.
 func (t *tokenizer) escaped() rune {
 	r := t.read()
 	if isOctalDigit(r) {
@@ -164,7 +161,6 @@ func (t *tokenizer) octal(first rune) rune {
 	return value
 }
 
-// position describes a position for errors.
 func (t *tokenizer) position(at int) string {
 	before := t.all[:at]
 	if !t.syntax.lines {

@@ -22,22 +22,19 @@ import (
 )
 
 // This file checks the first token of a Kerberos client, the AP-REQ. It has the ticket, which only this service can decrypt and which
-// contains a session key. It also has an "authenticator", which is encrypted with that key, and so proves that the ticket is the
+// contains a session key. It also has an authenticator, which is encrypted with that key, and so proves that the ticket is the
 // client's own. If the client wants to authenticate the server too, the server responds with an AP-REP.
 
-// accepted is the result of checking a client's first token, which has its ticket.
 type accepted struct {
 	client   principal
 	response []byte // the AP-REP; nil if the client does not want one
-	wrapping        // signs and verifies the later messages
+	wrapping
 }
 
-// refuse returns the error of a wrong ticket or proof.
 func refuse(format string, args ...any) error {
 	return fmt.Errorf("%w: "+format, append([]any{sasl.ErrInvalidCredentials}, args...)...)
 }
 
-// accept checks the ticket of a client, and its proof that the ticket is its own.
 func (a *Account) accept(token []byte, now time.Time) (*accepted, error) {
 	message, err := unframe(token, tokenAPReq)
 	if err != nil {
@@ -81,7 +78,7 @@ func (a *Account) accept(token []byte, now time.Time) (*accepted, error) {
 	if err := a.conf.acceptedEncryptions.check(result.key); err != nil { // krb5.conf must permit its type
 		return nil, refuse("%w", err)
 	}
-	if flags&gssapi.ContextFlagMutual != 0 { // the client wants to authenticate the server too
+	if flags&gssapi.ContextFlagMutual != 0 {
 		err = result.respond(part.Key, proof)
 	}
 	return result, err
@@ -150,12 +147,11 @@ func contextFlags(c types.Checksum) (int, error) {
 // respond sets r.response to the AP-REP, which proves to the client that this account has the service's key. It includes a new
 // key for the messages that follow. With 3DES and RC4 it includes none, because their message format has no flag for such a key.
 func (r *accepted) respond(session types.EncryptionKey, proof types.Authenticator) error {
-	// Choose a random first sequence number.
 	var first [4]byte
 	_, _ = rand.Read(first[:])                                  // never fails
 	r.sequence = uint64(binary.BigEndian.Uint32(first[:]) >> 2) // below 2^30, because some clients read it as signed
 	part := encAPRepPart{Time: proof.CTime.UTC(), Microseconds: proof.Cusec, Sequence: int64(r.sequence)}
-	if !isOld(r.key) { // neither 3DES nor RC4
+	if !isOld(r.key) {
 		var err error
 		if r.key, err = newKey(session); err != nil {
 			return err

@@ -15,7 +15,7 @@ import (
 
 // Env has the dependencies of an [Account]. A field with the zero value gets its default.
 type Env struct {
-	// Dial connects to a KDC, the server that issues tickets. Default: TCP.
+	// Dial connects to a KDC. Default: TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// HostNames returns the names of an address. Default: DNS and the hosts file.
 	HostNames func(ctx context.Context, address string) ([]string, error)
@@ -28,7 +28,7 @@ type Env struct {
 
 // Account is a principal whose keys are in a keytab. It is safe for concurrent use.
 type Account struct {
-	conf      *conf // krb5.conf
+	conf      *conf
 	name      principal
 	keys      *keys
 	rules     rules // turn the principals of clients into the short names that ACLs have

@@ -13,8 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
 )
 
-// conf has the settings of a krb5.conf, the configuration of Kerberos, that matter to a broker. A realm is a Kerberos domain, and a
-// KDC is its ticket server.
+// conf has the settings of a krb5.conf, the configuration of Kerberos, that matter to a broker.
 type conf struct {
 	defaultRealm string
 	clockSkew    time.Duration // how much clocks may differ
@@ -29,7 +28,6 @@ type conf struct {
 	capaths map[[2]string][]string // for {client's realm, service's realm}, the realms in between
 }
 
-// readConf reads a krb5.conf and the files that it includes.
 func readConf(path string) (*conf, error) {
 	p := &confParser{values: map[confKey][]string{}}
 	if err := p.parseFile(path, 0); err != nil {
@@ -51,7 +49,7 @@ func readConf(path string) (*conf, error) {
 		lookUpKDCs:          isTrue(cmp.Or(p.libdefault("dns_lookup_kdc"), p.libdefault("dns_fallback"), "true")),
 		kdcs:                map[string][]string{},
 		realms:              map[string]string{},
-		acceptedEncryptions: strong, // the AES types
+		acceptedEncryptions: strong,
 		capaths:             map[[2]string][]string{},
 	}
 	if isTrue(p.libdefault("allow_weak_crypto")) {
@@ -69,7 +67,6 @@ func (p *confParser) libdefault(name string) string {
 	return ""
 }
 
-// duration returns a duration of the section [libdefaults], or fallback if it is not set.
 func (p *confParser) duration(name string, fallback time.Duration) (time.Duration, error) {
 	value := p.libdefault(name)
 	if value == "" {
@@ -98,7 +95,6 @@ func (c *conf) addRealms(p *confParser) {
 	}
 }
 
-// kdcAddresses returns host:port for each kdc value of a realm.
 func kdcAddresses(values []string) (addresses []string) {
 	for _, value := range values {
 		address := strings.TrimSpace(strings.TrimSuffix(value, "*"))
@@ -111,7 +107,6 @@ func isTrue(value string) bool {
 	return slices.Contains([]string{"true", "yes", "y", "t", "on", "1"}, strings.ToLower(value))
 }
 
-// withPort adds Kerberos's default port to an address that has none.
 func withPort(host string) string {
 	if _, _, err := net.SplitHostPort(host); err == nil {
 		return host
@@ -128,7 +123,7 @@ func parseDuration(text string) (time.Duration, error) {
 	units := []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second}
 	if strings.Contains(text, ":") {
 		parts = strings.Split(text, ":")
-		units = units[1:] // hours:minutes:seconds
+		units = units[1:]
 	} else if m := durationSyntax().FindStringSubmatch(strings.ToLower(text)); m != nil {
 		parts = m[1:]
 	}

@@ -28,13 +28,11 @@ type confParser struct {
 // confKey is the place of a value: [section] block = { name = value }.
 type confKey struct{ section, block, name string }
 
-// confPlace is where in a file the parser is.
 type confPlace struct {
 	section, block string
 	openBlocks     int
 }
 
-// maxIncludes is how deep files can include each other.
 const maxIncludes = 10
 
 // parseFile reads one file. includeDepth is the number of includes that led to it.
@@ -69,7 +67,6 @@ func (p *confParser) parseFile(path string, includeDepth int) error {
 	return nil
 }
 
-// parseLine reads a line that is neither empty nor a comment.
 func (p *confParser) parseLine(line string, at *confPlace) error {
 	if line[0] == '[' {
 		name, _, ok := strings.Cut(line[1:], "]")
@@ -106,7 +103,6 @@ func (p *confParser) parseLine(line string, at *confPlace) error {
 	return nil
 }
 
-// add stores a value.
 func (p *confParser) add(at confPlace, name, value string) {
 	if at.openBlocks > 1 {
 		return // blocks in blocks have nothing that matters

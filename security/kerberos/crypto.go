@@ -11,8 +11,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 )
 
-// encryptions is a list of Kerberos encryption types, the preferred one first. Requests to the ticket server (KDC) offer them in
-// this order.
+// encryptions is a list of Kerberos encryption types, the preferred one first. Requests to the KDC offer them in this order.
 type encryptions []int32
 
 var (
@@ -26,17 +25,14 @@ var (
 	weak = encryptions{etypeID.DES3_CBC_SHA1_KD, etypeID.RC4_HMAC}
 )
 
-// keySizes has the length of a key of each supported type.
 var keySizes = map[int32]int{
 	etypeID.AES256_CTS_HMAC_SHA1_96: 32, etypeID.AES128_CTS_HMAC_SHA1_96: 16,
 	etypeID.AES256_CTS_HMAC_SHA384_192: 32, etypeID.AES128_CTS_HMAC_SHA256_128: 16,
 	etypeID.DES3_CBC_SHA1_KD: 24, etypeID.RC4_HMAC: 16,
 }
 
-// howToAccept is the advice in errors about a key whose type is not accepted.
 const howToAccept = "give the principals AES keys, or accept RC4 and 3DES with allow_weak_crypto = true in krb5.conf"
 
-// check returns an error if a key cannot be used.
 func (e encryptions) check(k types.EncryptionKey) error {
 	if !slices.Contains(e, k.KeyType) {
 		return fmt.Errorf("keys of the encryption type %d are not accepted: %s", k.KeyType, howToAccept)

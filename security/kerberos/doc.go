@@ -4,12 +4,15 @@
 // An [Account] is a principal whose keys are in a keytab. It accepts the tickets of clients, and it
 // gets tickets for other services.
 //
+// A realm is a Kerberos domain, and a key distribution center (KDC) issues its tickets. A keytab is a file with the secret keys of
+// principals. An authenticator is the encrypted timestamp with which a client proves that a ticket is its own.
+//
 // The library gokrb5 provides the encryption and the message formats. This package adds what gokrb5 lacks:
 //
 //   - the response to clients that want mutual authentication,
 //   - the signed messages of the server's side (the "acceptor" of RFC 4121),
 //   - a replay cache of bounded size, and
-//   - requests to the key distribution center (KDC) that a context can cancel.
+//   - requests to the KDC that a context can cancel.
 //
 // gokrb5 panics on some messages that are too short. So this package checks their lengths first; see decrypt.
 package kerberos

@@ -16,11 +16,10 @@ import (
 // knows the ticket's key. The server answers with a signed offer of "security layers", which could sign or encrypt all later
 // messages. The client answers with its signed choice. That is always noLayer, which leaves later messages as they are.
 
-// initiator is the client's side of one exchange.
 type initiator struct {
-	first    []byte // the first token, with the ticket
-	wrapping        // signs messages (wrap), and checks those of the server (unwrap)
-	step     int    // the number of calls of Step
+	first []byte
+	wrapping
+	step int
 }
 
 // newInitiator makes the first token for a ticket. Like Java, it does not ask for mutual authentication: the signature of
@@ -48,7 +47,7 @@ func newInitiator(client principal, t ticket) (*initiator, error) {
 	if err != nil {
 		return nil, err
 	}
-	first, err := frame(tokenAPReq, message) // adds the header of GSS-API
+	first, err := frame(tokenAPReq, message)
 	return &initiator{first: first, wrapping: wrapping{key: proof.SubKey, sequence: uint64(proof.SeqNumber)}}, err
 }
 

@@ -50,7 +50,7 @@ func (k *kdcs) send(ctx context.Context, realm string, request []byte) ([]byte, 
 		response, err := k.sendTo(ctx, address, limit, request)
 		if err == nil {
 			var refusal messages.KRBError
-			if refusal.Unmarshal(response) == nil { // the response is a KRB-ERROR message
+			if refusal.Unmarshal(response) == nil {
 				return nil, refusal
 			}
 			return response, nil

@@ -16,10 +16,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 )
 
-// A "keytab" is a file with the secret keys of Kerberos accounts (principals). A principal has one key for each encryption type,
-// and each change of its keys gives them a new version number.
+// A principal has one key for each encryption type, and each change of its keys gives them a new version number.
 
-// maxKeytab limits the size of a keytab that is read.
 const maxKeytab = 16 << 20
 
 // key is a key of a principal. Its version is 0 if it is unknown.
@@ -67,7 +65,7 @@ func (k *keys) refresh() error {
 		return k.failed(err)
 	}
 	digest := sha256.Sum256(content)
-	if subtle.ConstantTimeCompare(digest[:], k.content[:]) == 1 { // the file has not changed
+	if subtle.ConstantTimeCompare(digest[:], k.content[:]) == 1 {
 		return nil
 	}
 	known, err := parseKeytab(content, k.owner, k.acceptedEncryptions)
@@ -97,7 +95,7 @@ func parseKeytab(content []byte, owner principal, accepted encryptions) ([]key, 
 		}
 	}
 	var known []key
-	var others []string  // the names of other principals, for the error
+	var others []string
 	var refused []string // one element for each key of the owner that is not accepted
 	for i := range table.Entries {
 		e := &table.Entries[i]
@@ -134,7 +132,7 @@ func (k *keys) candidates(encryption int32, version int) []types.EncryptionKey {
 	for _, known := range k.known {
 		sameVersion := known.version == uint32(version) || (known.short && known.version == uint32(version)&0xff)
 		switch {
-		case known.KeyType != encryption: // no candidate
+		case known.KeyType != encryption:
 		case version != 0 && sameVersion:
 			same = append(same, known.EncryptionKey)
 		default:
@@ -144,7 +142,6 @@ func (k *keys) candidates(encryption int32, version int) []types.EncryptionKey {
 	return append(same, others...)
 }
 
-// decrypt decrypts a part of a message with the key that fits.
 func (k *keys) decrypt(part types.EncryptedData, usage uint32) (plain []byte, err error) {
 	candidates := k.candidates(part.EType, part.KVNO)
 	if len(candidates) == 0 {
@@ -165,7 +162,7 @@ func (k *keys) prefer(good types.EncryptionKey) {
 	defer k.mu.Unlock()
 	if i := slices.IndexFunc(k.known, func(known key) bool { return bytes.Equal(known.KeyValue, good.KeyValue) }); i > 0 {
 		first := k.known[i]
-		copy(k.known[1:], k.known[:i]) // moves the keys before it back by one place
+		copy(k.known[1:], k.known[:i])
 		k.known[0] = first
 	}
 }

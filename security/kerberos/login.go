@@ -16,8 +16,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 )
 
-// To log in, an account proves to the KDC (the ticket server) that it has its key, which is in a keytab file. It then gets a
-// ticket-granting ticket (TGT).
+// To log in, an account proves to the KDC that it has its key, which is in a keytab file. It then gets a ticket-granting ticket
+// (TGT).
 
 // login returns the account's ticket-granting ticket, with which it asks for other tickets. It gets a new one before the
 // old one expires.
@@ -101,8 +101,8 @@ const maxPreauthKeys = 3
 // preauthenticate sends a request with the proof that the account has its key. The newest key in the
 // keytab need not be the current one, so it tries others if the KDC refuses it.
 func (a *Account) preauthenticate(ctx context.Context, request *messages.ASReq, encryption int32) (response []byte, err error) {
-	candidates := a.keys.candidates(encryption, 0) // 0: of any version
-	if len(candidates) == 0 {                      // although the caller has just seen a key of this type
+	candidates := a.keys.candidates(encryption, 0)
+	if len(candidates) == 0 { // although the caller has just seen a key of this type
 		return nil, errors.New("the keytab has changed meanwhile")
 	}
 	for _, k := range candidates[:min(len(candidates), maxPreauthKeys)] {
@@ -113,7 +113,7 @@ func (a *Account) preauthenticate(ctx context.Context, request *messages.ASReq, 
 		request.PAData = types.PADataSequence{proof}
 		response, err = a.send(ctx, a.name.Realm, request)
 		if err == nil {
-			a.keys.prefer(k) // the next login tries it first
+			a.keys.prefer(k)
 			break
 		}
 		refusal, refused := errors.AsType[messages.KRBError](err)

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// This file finds the realm (the Kerberos domain) of a service, and the path that leads there from the realm of a client.
+// This file finds the realm of a service, and the path that leads there from the realm of a client.
 
 // realmOf returns the realm of a host, or fallback if krb5.conf does not map it. For a.b.com it tries a.b.com, .b.com and .com.
 func (c *conf) realmOf(host, fallback string) string {

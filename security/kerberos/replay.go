@@ -6,8 +6,6 @@ import (
 	"time"
 )
 
-// An authenticator is the encrypted timestamp with which a Kerberos client proves its identity at each login.
-
 // maxReplays is how many authenticators a ReplayCache remembers. That is enough for 800 logins a second during 10 minutes,
 // and takes at most 20 MB.
 const maxReplays = 1 << 19
@@ -19,7 +17,7 @@ const maxReplays = 1 << 19
 // dropped. If it had to be dropped early, the cache from then on accepts only authenticators that are newer than all
 // dropped ones. Clients whose clocks are behind then have to wait a little, but no authenticator can be repeated.
 type ReplayCache struct {
-	most int // the most authenticators in each generation
+	most int
 
 	mu           sync.Mutex
 	newer, older generation
@@ -27,9 +25,9 @@ type ReplayCache struct {
 }
 
 type generation struct {
-	begun  time.Time             // when it became the newer generation
-	newest time.Time             // the latest timestamp of its authenticators, by the clients' clocks
-	seen   map[[16]byte]struct{} // the hashes of its authenticators
+	begun  time.Time // when it became the newer generation
+	newest time.Time // the latest timestamp of its authenticators, by the clients' clocks
+	seen   map[[16]byte]struct{}
 }
 
 // NewReplayCache returns an empty cache.
@@ -53,7 +51,7 @@ func (c *ReplayCache) isNew(authenticator []byte, made, now time.Time, period ti
 	olderExpired := now.Sub(c.newer.begun) >= period
 	isFirstCall := c.newer.seen == nil
 	if isFirstCall || len(c.newer.seen) >= c.most || olderExpired {
-		if !olderExpired && c.older.newest.After(c.dropped) { // the older generation is dropped early
+		if !olderExpired && c.older.newest.After(c.dropped) {
 			c.dropped = c.older.newest
 		}
 		c.older = c.newer

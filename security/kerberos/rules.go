@@ -32,7 +32,7 @@ type rule struct {
 	match      *regexp.Regexp // nil: every name
 	from       *regexp.Regexp // nil: no replacement
 	to         javaregexp.Template
-	all        bool // replace all matches and not only the first
+	all        bool
 	changeCase func(string) string
 }
 

@@ -13,12 +13,11 @@ import (
 //  2. If the client wants to authenticate the server too, the server sends a proof (the AP-REP), and the client an empty token.
 //  3. The server offers its security layers, and the client chooses one. Both messages are signed ("wrapped").
 
-// server is the server's side of one exchange.
 type server struct {
 	account *Account
 
 	accepted *accepted // nil until the client's ticket is accepted
-	offered  bool      // the server has sent its offer
+	offered  bool
 	identity sasl.Identity
 }
 
@@ -30,7 +29,6 @@ const noLayer = 1
 // size of a message, with the value that Java's server sends.
 var offer = []byte{noLayer, 1, 0, 0}
 
-// Step handles the client's next token.
 func (s *server) Step(token []byte) (response []byte, done bool, err error) {
 	switch {
 	case s.accepted == nil:
@@ -44,7 +42,6 @@ func (s *server) Step(token []byte) (response []byte, done bool, err error) {
 	return response, done, err
 }
 
-// takeTicket checks the client's ticket. It responds with the AP-REP if the client wants one, and otherwise with the offer.
 func (s *server) takeTicket(token []byte) (response []byte, err error) {
 	s.accepted, err = s.account.accept(token, time.Now())
 	if err != nil {
@@ -56,7 +53,6 @@ func (s *server) takeTicket(token []byte) (response []byte, err error) {
 	return s.makeOffer()
 }
 
-// takeAcknowledgement takes the empty token after the AP-REP, and responds with the offer.
 func (s *server) takeAcknowledgement(token []byte) (response []byte, err error) {
 	if len(token) > 0 {
 		return nil, refuse("the client has responded to the AP-REP with more than an empty token")

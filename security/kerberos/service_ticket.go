@@ -16,14 +16,12 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 )
 
-// Each realm (a Kerberos domain) has a ticket server, the KDC. It issues a ticket for a service to whoever presents a ticket-granting
-// ticket (TGT) for that realm. The login gives an account the TGT for its own realm. If the service is in another realm, each KDC on
-// the path issues a TGT for the next one.
+// A KDC issues a ticket for a service to whoever presents a ticket-granting ticket (TGT) for its realm. The login gives an account
+// the TGT for its own realm. If the service is in another realm, each KDC on the path issues a TGT for the next one.
 
 // ticketGranting is the first part of the names of KDCs: a TGT for the realm B is a ticket for the service krbtgt/B.
 const ticketGranting = "krbtgt"
 
-// maxRealms is how many realms may be on the way to a service.
 const maxRealms = 10
 
 // serviceTicket returns a ticket for a service. It asks for a new one each time, because the service may have changed its key. If no
@@ -62,10 +60,10 @@ func (a *Account) requestService(ctx context.Context, service principal) (ticket
 			return ticket{}, err
 		}
 		next, isTGT := t.leadsTo()
-		if !isTGT { // t is the ticket for the service
+		if !isTGT {
 			return t, nil
 		}
-		if service.First == ticketGranting { // the wanted service is itself a KDC
+		if service.First == ticketGranting {
 			return t, nil
 		}
 		if realm == service.Realm {
@@ -90,7 +88,7 @@ func (t ticket) leadsTo() (realm string, leads bool) {
 // KDC does not, it is asked for the intermediate realms that krb5.conf names, beginning with the one nearest to target.
 func (a *Account) crossRealmTicket(ctx context.Context, realm string, tgt ticket, target string) (ticket, error) {
 	requestFor := func(other string) (ticket, error) {
-		kdc := principal{First: ticketGranting, Host: other, Realm: realm} // krbtgt/other@realm
+		kdc := principal{First: ticketGranting, Host: other, Realm: realm}
 		return a.requestTicket(ctx, realm, tgt, kdc, nametype.KRB_NT_SRV_INST)
 	}
 	t, err := requestFor(target)

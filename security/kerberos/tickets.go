@@ -12,8 +12,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 )
 
-// An account gets its Kerberos tickets from the KDC, the ticket server of a realm (a Kerberos domain). It first logs in (login.go), and
-// then asks for a ticket for each service (service_ticket.go). This file has what both exchanges need.
+// An account first logs in (login.go), and then asks the KDC for a ticket for each service (service_ticket.go). This file has what both
+// exchanges need.
 
 // ticket is a ticket with the session key that the KDC has made for it.
 type ticket struct {
@@ -35,7 +35,6 @@ func (a *Account) send(ctx context.Context, realm string, request interface{ Mar
 	return a.kdcs.send(ctx, realm, message)
 }
 
-// settings returns the settings of gokrb5 for a request.
 func (a *Account) settings(accepted encryptions) *config.Config {
 	c := config.New()
 	c.LibDefaults.DefaultTktEnctypeIDs = accepted
@@ -65,7 +64,6 @@ func (a *Account) ticketOf(issued messages.Ticket, plain []byte, nonce int) (tic
 // Refused reports whether an error, such as that of NewClient, is a KDC's refusal. Another attempt would be refused too.
 func Refused(err error) bool { return errors.As(err, new(messages.KRBError)) }
 
-// explain says what to do about the usual refusals.
 func explain(err error, client, service principal) error {
 	var refusal messages.KRBError
 	if !errors.As(err, &refusal) {

@@ -31,7 +31,7 @@ type wrapping struct {
 }
 
 const (
-	wrapHeader = 16 // the size of the header
+	wrapHeader = 16
 
 	flagAcceptor       = 1 << 0
 	flagSealed         = 1 << 1 // the message is encrypted
@@ -51,9 +51,8 @@ func (w *wrapping) side(acceptor bool) (flags byte, usage uint32) {
 	return flags, usage
 }
 
-// wrap signs a message.
 func (w *wrapping) wrap(message []byte) ([]byte, error) {
-	if isOld(w.key) { // older types of keys have another form of token
+	if isOld(w.key) {
 		return w.wrapOld(message)
 	}
 	flags, usage := w.side(w.acceptor)

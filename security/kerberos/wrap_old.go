@@ -38,7 +38,6 @@ const (
 	usageOldSign   = 23 // Kerberos's "key usage" number for these signatures, which goes into the derived key
 )
 
-// oldSigning is how keys of one type sign.
 type oldSigning struct {
 	algorithm []byte
 	size      int // of the signature
@@ -50,13 +49,11 @@ var oldSignings = map[int32]oldSigning{
 	etypeID.RC4_HMAC:         {algorithm: []byte{0x11, 0}, size: 8, block: 1},
 }
 
-// isOld reports whether a key signs messages in the old form.
 func isOld(k types.EncryptionKey) bool {
 	_, old := oldSignings[k.KeyType]
 	return old
 }
 
-// wrapOld returns a signed token with a message.
 func (w *wrapping) wrapOld(message []byte) ([]byte, error) {
 	s := oldSignings[w.key.KeyType]
 	header := append(append([]byte(tokenWrap), s.algorithm...), 0xff, 0xff, 0xff, 0xff)
@@ -65,7 +62,7 @@ func (w *wrapping) wrapOld(message []byte) ([]byte, error) {
 	body = append(body, message...)
 	padding := s.block - len(message)%s.block
 	body = append(body, bytes.Repeat([]byte{byte(padding)}, padding)...)
-	signature, err := sum(append(bytes.Clone(header), body...), w.key, usageOldSign) // a keyed checksum
+	signature, err := sum(append(bytes.Clone(header), body...), w.key, usageOldSign)
 	if err != nil {
 		return nil, err
 	}

@@ -49,7 +49,7 @@ func toDER(ber []byte, depth int) (der, rest []byte, err error) {
 	}
 	primitive := tag &^ constructed
 	isString := primitive == asn1.TagOctetString || primitive == asn1.TagBMPString
-	if isString && isList { // the string is split into parts
+	if isString && isList {
 		tag = primitive
 		if content, err = joinParts(content); err != nil {
 			return nil, nil, err
@@ -70,7 +70,6 @@ func indefiniteListToDER(ber []byte, depth int) (content, rest []byte, err error
 	return content, ber[2:], nil
 }
 
-// definiteListToDER reads a length, and converts the values in that many bytes.
 func definiteListToDER(ber []byte, depth int) (content, rest []byte, err error) {
 	list, rest, err := cutContent(ber)
 	if err != nil {
@@ -110,7 +109,6 @@ func cutContent(b []byte) (content, rest []byte, err error) {
 	return b[:length], b[length:], nil
 }
 
-// joinParts concatenates the contents of a list of DER values.
 func joinParts(parts []byte) (joined []byte, err error) {
 	for len(parts) > 0 {
 		var part asn1.RawValue
@@ -123,14 +121,13 @@ func joinParts(parts []byte) (joined []byte, err error) {
 	return joined, nil
 }
 
-// encode returns a DER value with this tag and content.
 func encode(tag byte, content []byte) []byte {
 	const roomForHeader = 6
 	der := append(make([]byte, 0, len(content)+roomForHeader), tag)
 	if len(content) < 0x80 {
 		return append(append(der, byte(len(content))), content...)
 	}
-	size := (bits.Len(uint(len(content))) + 7) / 8 // the number of bytes that the length needs
+	size := (bits.Len(uint(len(content))) + 7) / 8
 	der = append(der, 0x80|byte(size))
 	for i := size - 1; i >= 0; i-- {
 		der = append(der, byte(len(content)>>(8*i)))

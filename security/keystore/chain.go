@@ -18,7 +18,6 @@ func chainOf(key crypto.Signer, all []*x509.Certificate) []*x509.Certificate {
 	return withIssuers(all[i], all)
 }
 
-// belongs reports whether a certificate is for a private key.
 func belongs(c *x509.Certificate, key crypto.Signer) bool {
 	public, ok := key.Public().(interface{ Equal(crypto.PublicKey) bool })
 	return ok && public.Equal(c.PublicKey)

@@ -47,7 +47,6 @@ var hashes = map[string]func() hash.Hash{
 	"1.2.840.113549.2.13":    sha512.New512_256,
 }
 
-// blockCipher is a cipher in CBC mode.
 type blockCipher struct {
 	keySize, blockSize int
 	new                func(key []byte) (cipher.Block, error)
@@ -113,7 +112,6 @@ func parsePBEParameters(parameters []byte) (p pbeParameters, err error) {
 	return p, checkIterations(p.Iterations)
 }
 
-// decryptPBES1 decrypts with the scheme PBES1 (RFC 8018), with MD5 and DES.
 func decryptPBES1(parameters, data []byte, password string) ([]byte, error) {
 	p, err := parsePBEParameters(parameters)
 	if err != nil {
@@ -127,7 +125,6 @@ func decryptPBES1(parameters, data []byte, password string) ([]byte, error) {
 	return decryptCBC(blockCipher{keySize: 8, blockSize: des.BlockSize, new: des.NewCipher}, key, iv, data)
 }
 
-// decryptPKCS12 decrypts with one of the pkcs12Ciphers.
 func decryptPKCS12(c blockCipher, parameters, data []byte, password string) ([]byte, error) {
 	p, err := parsePBEParameters(parameters)
 	if err != nil {

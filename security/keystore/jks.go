@@ -85,14 +85,13 @@ func (r *reader) parseJKS(content []byte) ([]Entry, error) {
 		if err != nil {
 			return nil, err
 		}
-		if len(e.Chain) > 0 { // otherwise its certificate could not be parsed
+		if len(e.Chain) > 0 {
 			entries = append(entries, e)
 		}
 	}
 	return entries, nil
 }
 
-// jksEntry is an entry as it is in the file.
 type jksEntry struct {
 	alias        string
 	key          []byte // encrypted; nil for a trusted certificate
@@ -138,11 +137,11 @@ func (r *reader) decodeJKS(stored jksEntry) (e Entry, err error) {
 		}
 		e.Chain = append(e.Chain, c)
 	}
-	if stored.key == nil || !r.readsKeys { // the entry has no key, or the file is read as a trust store, which needs none
+	if stored.key == nil || !r.readsKeys {
 		return e, nil
 	}
 	if len(e.Chain) == 0 { // a key is useless without its own certificate
-		return e, r.skipped[len(r.skipped)-1] // why that certificate could not be parsed
+		return e, r.skipped[len(r.skipped)-1]
 	}
 	if e.Key, err = r.passwords.decryptKey(stored.key); err != nil {
 		return e, fmt.Errorf("entry %q: %w", e.Alias, err)
@@ -153,7 +152,6 @@ func (r *reader) decodeJKS(stored jksEntry) (e Entry, err error) {
 	return e, nil
 }
 
-// jksDigest returns the digest at the end of a JKS file.
 func jksDigest(password string, body []byte) []byte {
 	h := sha1.New()
 	h.Write(utf16BE(password))

@@ -39,7 +39,6 @@ func decryptKey(der []byte, password string) (crypto.Signer, error) {
 	return key, err
 }
 
-// keyPasswordError returns the error for a password that does not decrypt a private key.
 func keyPasswordError(password string) error {
 	if password == "" {
 		return errors.New("the private key is encrypted, and its password is not set")

@@ -11,7 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
 )
 
-// block is a part of a PEM text.
 type block struct {
 	label string // such as "PRIVATE KEY"
 	der   []byte
@@ -76,7 +75,7 @@ func (r *reader) parsePEM(content []byte) ([]Entry, error) {
 		switch {
 		case strings.HasSuffix(b.label, "CERTIFICATE"):
 			// A certificate that cannot be parsed is skipped. r keeps the error, and errorWithSkipped adds it to the errors below.
-			const noAlias = "" // the blocks of PEM have no names
+			const noAlias = ""
 			if c := r.parseCertificate(noAlias, b.der); c != nil {
 				certificates = append(certificates, c)
 			}

@@ -48,8 +48,8 @@ var (
 
 // unmarshal parses one value in BER format, which includes DER. Like Java, it ignores what follows.
 func unmarshal(ber []byte, into any) error {
-	const depth = 0                  // this is the outermost value
-	der, _, err := toDER(ber, depth) // encoding/asn1 reads only DER
+	const depth = 0
+	der, _, err := toDER(ber, depth)
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,6 @@ func (m *macData) check(message []byte, password string) error {
 	return nil
 }
 
-// bags returns the content of a safe.
 func (s contentInfo) bags(password string) (bags []safeBag, err error) {
 	var plain []byte
 	switch {
@@ -150,7 +149,7 @@ func decryptSafe(content []byte, password string) (plain []byte, err error) {
 		return nil, err
 	}
 	data := e.Content.Data.Bytes
-	if e.Content.Data.IsCompound { // BER has split the data into parts
+	if e.Content.Data.IsCompound {
 		if data, err = joinParts(data); err != nil {
 			return nil, err
 		}

@@ -40,7 +40,6 @@ var (
 	oidX509Certificate = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 9, 22, 1}
 )
 
-// pkcs12Content is what was found in the bags so far.
 type pkcs12Content struct {
 	*reader
 	keys         []pkcs12Key
@@ -52,10 +51,9 @@ type pkcs12Content struct {
 // pkcs12Key is the entry of a private key. When a trust store is read, keys are not decrypted, and Entry.Key stays nil.
 type pkcs12Key struct {
 	Entry
-	id string // the local key id
+	id string
 }
 
-// add collects the certificate or private key of a bag.
 func (c *pkcs12Content) add(b safeBag) error {
 	switch {
 	case b.Type.Equal(oidCertificateBag):
@@ -76,7 +74,7 @@ func (c *pkcs12Content) addCertificate(b safeBag) error {
 		return nil // other kinds of certificates are ignored
 	}
 	certificate := c.parseCertificate(alias, bag.Data)
-	if certificate == nil { // it cannot be parsed, and the reader has added the error to c.skipped
+	if certificate == nil {
 		return nil
 	}
 	if trusted {
@@ -104,7 +102,6 @@ func (c *pkcs12Content) addKey(b safeBag) (err error) {
 	return nil
 }
 
-// attributes returns the attributes of a bag that matter.
 func (b safeBag) attributes() (alias, keyID string, trusted bool) {
 	for _, a := range b.Attributes {
 		switch {

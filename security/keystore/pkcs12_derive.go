@@ -51,7 +51,7 @@ func repeat(b []byte, block int) []byte {
 	if len(b) == 0 {
 		return nil
 	}
-	size := (len(b) + block - 1) / block * block // len(b), rounded up to a multiple of block
+	size := (len(b) + block - 1) / block * block
 	return bytes.Repeat(b, size/len(b)+1)[:size]
 }
 

@@ -12,11 +12,10 @@ import (
 	"github.com/gracchus-mq/gracchus/security/internal/pki"
 )
 
-// reader reads one key store or trust store, in any format.
 type reader struct {
 	passwords Passwords
-	readsKeys bool    // false for a trust store
-	skipped   []error // why certificates could not be parsed
+	readsKeys bool // false for a trust store
+	skipped   []error
 }
 
 var (
@@ -67,7 +66,6 @@ func isASN1(content []byte) bool {
 	return content[1] >= 0x80 || !bytes.Contains(content, []byte("-----BEGIN "))
 }
 
-// parseDER reads an ASN.1 file that is not PKCS12.
 func (r *reader) parseDER(content []byte) ([]Entry, error) {
 	var signed contentInfo
 	switch {

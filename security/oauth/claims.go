@@ -70,7 +70,7 @@ func (c claims) lifetime(now time.Time, skew time.Duration) (issued, expires tim
 	switch {
 	case !found:
 		return issued, expires, errors.New("the token does not say when it expires")
-	case !now.Add(-skew).Before(expires): // now is at least skew after the expiry
+	case !now.Add(-skew).Before(expires):
 		return issued, expires, fmt.Errorf("the token has expired at %v", expires.UTC())
 	case hasIssued && !expires.After(issued):
 		return issued, expires, errors.New("the token expires before it was issued")
@@ -105,12 +105,10 @@ func (c claims) list(name string) ([]string, error) {
 	return nil, fmt.Errorf("the token has no text and no list as %q", name)
 }
 
-// hasAny reports whether two lists have a common element.
 func hasAny(a, b []string) bool {
 	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
 }
 
-// algorithm returns the signature algorithm that the header of a token names.
 func algorithm(encodedHeader string) (string, error) {
 	data, err := decodePart(encodedHeader)
 	if err != nil {

@@ -7,11 +7,10 @@ import (
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
 
-// client is the client's side of one authentication.
 type client struct {
 	token   Token
-	sent    bool  // the token has been sent
-	refused error // set if the server has refused the token
+	sent    bool
+	refused error
 }
 
 // NewClient returns the client's side of one authentication.
@@ -33,7 +32,7 @@ func (c *client) Step(response []byte) (token []byte, done bool, err error) {
 		return nil, true, nil
 	}
 	const (
-		maxQuoted        = 200 // characters of the response in the error
+		maxQuoted        = 200
 		maxResponseBytes = 1 << 16
 	)
 	c.refused = fmt.Errorf("the server does not accept the token: %.*q", maxQuoted, response)

@@ -95,7 +95,6 @@ func redacted(address string) string {
 	return u.Redacted()
 }
 
-// filePath returns the path of a file URL.
 func filePath(address string) (string, bool) {
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "file" {

@@ -30,7 +30,6 @@ type parsedKeys struct {
 	skipped []skippedKey
 }
 
-// skippedKey is a key that cannot verify tokens.
 type skippedKey struct{ id, reason string }
 
 // webKey has the fields of a key that are needed to verify tokens. This file parses keys itself, because go-jose's
@@ -50,7 +49,7 @@ type webKey struct {
 
 // parseKeys reads a JSON web key set. An unusable key is no error, but is listed as skipped. An error never quotes the input.
 func parseKeys(data []byte) (parsed parsedKeys, err error) {
-	text, err := properties.Text(data) // handles a byte order mark, and the encoding that it names
+	text, err := properties.Text(data)
 	if err != nil {
 		return parsed, fmt.Errorf("no JSON web key set: %w", err)
 	}

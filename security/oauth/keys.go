@@ -21,13 +21,12 @@ const (
 	// firstWait is how long the broker's start, or a client, waits for keys if there are none.
 	firstWait = 10 * time.Second
 	// minPause is the least time between a successful attempt and the next one, however many key ids clients make up.
-	minPause = time.Second
-	// maxLoggedKeys is how many unusable keys of one attempt get a line in the log.
+	minPause      = time.Second
 	maxLoggedKeys = 20
 )
 
-// keySet is a copy of the public keys with which an issuer signs its OAuth tokens. Between the calls of start and stop, a timer reads
-// them regularly, so that withdrawn keys stop working. A token that names an unknown key also causes a read (keys_find.go).
+// keySet caches the public keys with which an issuer signs its OAuth tokens. Between the calls of start and stop, a timer reads them
+// regularly, so that withdrawn keys stop working. A token that names an unknown key also causes a read (keys_find.go).
 type keySet struct {
 	cfg    config.OAuth
 	read   func(ctx context.Context) ([]byte, error)
@@ -37,10 +36,10 @@ type keySet struct {
 
 	// What the attempts to read the keys have found.
 	keys    []jose.JSONWebKey
-	skipped []skippedKey // the issuer's keys that cannot be used, with the reasons
-	unknown unknownIDs   // key ids that tokens have named, and that the issuer does not have
-	loaded  bool         // an attempt has succeeded
-	err     error        // why the last attempt has failed, nil after a success
+	skipped []skippedKey
+	unknown unknownIDs // key ids that tokens have named, and that the issuer does not have
+	loaded  bool
+	err     error // why the last attempt has failed, nil after a success
 
 	// When attempts run.
 	running   *readAttempt  // nil between attempts
@@ -50,9 +49,8 @@ type keySet struct {
 	stopped   bool
 }
 
-// readAttempt is a goroutine that reads the keys.
 type readAttempt struct {
-	done   chan struct{} // closed when it has ended
+	done   chan struct{}
 	cancel context.CancelFunc
 }
 
@@ -67,7 +65,6 @@ func newKeySet(cfg config.OAuth, read func(context.Context) ([]byte, error), log
 	return &keySet{cfg: cfg, read: read, logger: logger, unknown: unknownIDs{}}
 }
 
-// start starts the timer, and waits for the first keys.
 func (k *keySet) start(ctx context.Context) error {
 	k.mu.Lock()
 	k.timer = time.AfterFunc(k.interval(), func() {
@@ -88,7 +85,6 @@ func (k *keySet) start(ctx context.Context) error {
 	return k.err
 }
 
-// stop stops the timer and ends the present attempt.
 func (k *keySet) stop() {
 	k.mu.Lock()
 	k.stopped = true
@@ -174,7 +170,6 @@ func (k *keySet) schedule(earliest, latest time.Duration) {
 	}
 }
 
-// logChanges logs what is new in a set, compared with the present keys.
 func (k *keySet) logChanges(set parsedKeys) {
 	url := redacted(k.cfg.KeysURL)
 	if k.err != nil {

@@ -135,7 +135,6 @@ func refusal(err error) string {
 	return `{"status":"invalid_token"}`
 }
 
-// scopeError means that a token is valid, but lacks a scope.
 type scopeError struct {
 	required []string
 }

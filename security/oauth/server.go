@@ -21,8 +21,8 @@ type Validator interface {
 // byte, and only then does the authentication fail.
 type server struct {
 	validator Validator
-	refused   *sasl.AuthError // set once the token was refused
-	identity  sasl.Identity   // set once the token was accepted
+	refused   *sasl.AuthError
+	identity  sasl.Identity
 }
 
 // NewServer returns the server's side of one authentication.
@@ -32,7 +32,7 @@ func (s *server) Identity() sasl.Identity { return s.identity }
 
 func (s *server) Step(message []byte) (response []byte, done bool, err error) {
 	if s.refused != nil {
-		if string(message) == separator { // the client acknowledges the refusal
+		if string(message) == separator {
 			return nil, false, s.refused
 		}
 		return nil, false, &sasl.AuthError{Cause: s.refused} // it has sent something else, and is not told the reason again

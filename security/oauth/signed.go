@@ -93,7 +93,7 @@ func (s *Signed) verify(signed *jose.JSONWebSignature) ([]byte, error) {
 // check checks the claims that limit the use of a token: its times, its issuer and its audience.
 func (s *Signed) check(c claims, now time.Time) (expires time.Time, err error) {
 	skew := s.cfg.ClockSkew
-	issued, expires, err := c.lifetime(now, skew) // fails if the token has expired
+	issued, expires, err := c.lifetime(now, skew)
 	if err != nil {
 		return expires, err
 	}

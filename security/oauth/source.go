@@ -34,12 +34,12 @@ func (Token) GoString() string { return "[hidden]" }
 // tokens itself.
 type Source struct {
 	cfg    config.OAuth
-	read   func(ctx context.Context) (Token, error) // gets a new token
+	read   func(ctx context.Context) (Token, error)
 	logger *slog.Logger
 
 	busy  chan struct{} // a semaphore with one slot, which guards the fields below
 	token Token
-	renew time.Time // when to get a new token
+	renew time.Time
 }
 
 // NewSource takes the settings of the listener on which the broker authenticates, and the options of its
@@ -55,7 +55,7 @@ func NewSource(cfg config.OAuth, options map[string]string, client Client, logge
 	if err != nil {
 		return nil, err
 	}
-	var get func(context.Context) ([]byte, error) // returns the content of the file, or the response of the server
+	var get func(context.Context) ([]byte, error)
 	if _, isFile := filePath(cfg.TokenURL); isFile {
 		get = client.get(cfg.TokenURL)
 	} else {
@@ -131,7 +131,6 @@ func renewal(cfg config.OAuth, now, expires time.Time, jitter float64) time.Time
 	return now.Add(at)
 }
 
-// parse reads a token from a server's response, or from a file.
 func (s *Source) parse(response []byte) (Token, error) {
 	text, err := properties.Text(response)
 	if err != nil {

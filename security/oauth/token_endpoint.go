@@ -76,7 +76,7 @@ func (e *tokenEndpoint) requestOnce(ctx context.Context) ([]byte, error) {
 		return nil, err
 	case status == http.StatusOK || status == http.StatusCreated:
 		return body, nil
-	case status/100 == 5 || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests: // a retry may succeed
+	case status/100 == 5 || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests:
 		return nil, fmt.Errorf("%s responds with the status %d%s", redacted(e.cfg.TokenURL), status, oauthError(body))
 	}
 	return nil, fmt.Errorf("%w: %s responds with the status %d%s", errFinal, redacted(e.cfg.TokenURL), status, oauthError(body))

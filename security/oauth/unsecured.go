@@ -16,10 +16,10 @@ import (
 // Unsecured accepts tokens without a signature. A client can then claim to be any user, so Unsecured is only for tests.
 // Kafka does the same if a listener has no callback handler for OAUTHBEARER.
 type Unsecured struct {
-	principalClaim string // the name of the claim that has the user
-	scopeClaim     string // the name of the claim that has the scopes
+	principalClaim string
+	scopeClaim     string
 	requiredScope  []string
-	skew           time.Duration // by how much the clocks of the client and the broker may differ
+	skew           time.Duration
 }
 
 // NewUnsecured takes the options of the listener's OAuthBearerLoginModule.
@@ -38,7 +38,6 @@ func NewUnsecured(options map[string]string) (*Unsecured, error) {
 	return u, nil
 }
 
-// option returns an option, or a default if it is missing or empty.
 func option(options map[string]string, name, otherwise string) string {
 	return cmp.Or(strings.TrimSpace(options[name]), otherwise)
 }
@@ -71,7 +70,7 @@ func (u *Unsecured) Validate(token string) (user string, expires time.Time, err 
 		return fail(err)
 	}
 	now := time.Now()
-	issued, expires, err := c.lifetime(now, u.skew) // fails if the token has expired
+	issued, expires, err := c.lifetime(now, u.skew)
 	if err != nil {
 		return fail(err)
 	}

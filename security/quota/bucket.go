@@ -8,17 +8,15 @@ import "time"
 // In all methods, limit is the quota in tokens per second, and now is the time in milliseconds. w is the time over which quotas are
 // measured, w.Samples periods of w.Size each. The bucket holds at most the tokens of that time.
 type Bucket struct {
-	tokens  float64 // the balance
-	updated int64   // the time of the last fill
-	used    bool    // false in a new bucket, which the first call of fill makes full
+	tokens  float64
+	updated int64
+	used    bool // false in a new bucket, which the first call of fill makes full
 }
 
-// bucketCapacity returns the number of tokens in a full bucket.
 func bucketCapacity(w Window, limit float64) float64 {
 	return float64(w.Samples) * w.Size.Seconds() * limit
 }
 
-// fill adds the tokens of the time since the last call.
 func (b *Bucket) fill(w Window, limit float64, now int64) {
 	full := bucketCapacity(w, limit)
 	if !b.used {

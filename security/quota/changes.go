@@ -11,8 +11,8 @@ import (
 // Changes counts the partitions that one request creates or deletes, for the quota controller_mutation_rate. Its
 // methods may be called concurrently. A nil Changes has no limit.
 //
-// The quota is a token bucket, and each partition takes one token. The balance may become negative. The quota is then
-// exceeded, and the "debt" is the time until the balance is back at zero.
+// The quota is a Bucket. It is exceeded while the balance is negative, and the "debt" is the time until the balance is back at
+// zero.
 type Changes struct {
 	quotas  *Clients // provides the clock, in milliseconds
 	counter *counter // has the bucket, which all clients with this quota share

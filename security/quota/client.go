@@ -10,7 +10,7 @@ type Client struct {
 
 	// A counter measures the usage of all clients that share a quota. These fields cache the client's counter for each kind of
 	// quota. The cache is dropped when the client's names change, or any quota does.
-	generation uint64                   // the value of Clients.generation, which counts changes of quotas, at the last look-up
+	generation uint64
 	found      [numClientKinds]bool     // whether the counter of each kind has been looked up
 	counters   [numClientKinds]*counter // nil if no quota applies
 }
@@ -54,7 +54,7 @@ func (c *Client) use(kind Kind, f func(k *counter, now int64) time.Duration) tim
 			return 0
 		}
 		k.mu.Lock()
-		if k.dropped { // the counter was dropped as idle, so look it up again
+		if k.dropped {
 			k.mu.Unlock()
 			c.found[kind] = false
 			continue
@@ -92,7 +92,7 @@ func (c *Client) Try(kind Kind, amount float64) time.Duration {
 		if d == 0 || unlimited || oversizedButIdle {
 			return 0
 		}
-		k.rate.Add(k.window, -amount, now) // undo the charge
+		k.rate.Add(k.window, -amount, now)
 		return d
 	})
 }

@@ -23,20 +23,19 @@ func (w Window) orDefault() Window {
 // Clients has the quotas of clients, and counts what the clients use. All methods may be called
 // concurrently.
 //
-// A quota is set for an Entity: a user, a client id, or both. It has one of four kinds: Produce, Fetch, Request
-// or Mutations. The arrays of length numClientKinds are indexed by kind.
+// A quota has one of four kinds: Produce, Fetch, Request or Mutations. The arrays of length numClientKinds are indexed by kind.
 type Clients struct {
 	clock
 	windows [numClientKinds]Window
 
 	// These can be read without mu.
-	entities   atomic.Int64                 // how many entities have a quota
+	entities   atomic.Int64
 	limited    [numClientKinds]atomic.Int64 // how many entities have a quota of each kind
 	generation atomic.Uint64                // increases when a quota changes
 
 	mu       sync.Mutex
 	set      map[Entity]limits // the quotas of each entity, by kind; a negative value means no quota
-	counters counters          // what the clients have used
+	counters counters
 }
 
 // NewClients returns Clients without quotas.

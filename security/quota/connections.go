@@ -14,10 +14,10 @@ type Connections struct {
 
 	mu        sync.Mutex
 	rates     Rates
-	total     Rate             // the measured rate of all listeners together
+	total     Rate
 	listeners map[string]*Rate // the measured rate of each listener that has a limit
 	addresses map[Name]float64 // the limits of addresses; the key Others has the default
-	counters  counters         // the measured rates of addresses
+	counters  counters
 }
 
 // Rates are limits in connections per second. Unlimited means that there is none.
@@ -93,7 +93,7 @@ func (c *Connections) count(r *Rate, limit int32) time.Duration {
 	if limit == Unlimited {
 		return 0
 	}
-	wait := r.charge(c.window, 1, float64(limit), c.now()) // counts 1 connection
+	wait := r.charge(c.window, 1, float64(limit), c.now())
 	return min(wait, c.window.Size)
 }
 
@@ -116,7 +116,7 @@ func (c *Connections) From(address string) time.Duration {
 	k := c.counters.get(counterKey{connections, Entity{User: name}}, c.window, limit, now)
 	pause := k.rate.charge(c.window, 1, limit, now)
 	if pause > 0 {
-		k.rate.Add(c.window, -1, now) // take back what charge has counted
+		k.rate.Add(c.window, -1, now)
 	}
 	return min(pause, c.window.Size)
 }

@@ -28,7 +28,6 @@ func (k *counter) idle(now int64) bool {
 	return k.rate.idle(k.window, now) && k.bucket.idle(k.window, k.limit, now)
 }
 
-// counterKey identifies a counter: the kind of the quota, and who shares it.
 type counterKey struct {
 	kind Kind
 	who  Entity
@@ -37,8 +36,8 @@ type counterKey struct {
 // counters has the counters in use. Its owner's lock guards it.
 type counters struct {
 	all     map[counterKey]*counter
-	sweepAt int              // number of counters at which idle ones are dropped
-	swept   int64            // when they were dropped last
+	sweepAt int // number of counters at which idle ones are dropped
+	swept   int64
 	shared  budget.Shortages // counts how often a client got no counter of its own, because of MaxCounters
 }
 
@@ -81,7 +80,6 @@ func (c *counters) get(key counterKey, window Window, limit float64, now int64) 
 	return k
 }
 
-// dropIdle drops the counters that are the same as new ones.
 func (c *counters) dropIdle(now int64) {
 	for key, k := range c.all {
 		k.mu.Lock()

@@ -14,9 +14,9 @@ type Name struct {
 type nameKind int8
 
 const (
-	none   nameKind = iota // the zero Name
-	exact                  // see Named
-	others                 // see Others
+	none nameKind = iota // the zero Name
+	exact
+	others
 )
 
 // Named returns the name of one user, client id or address.

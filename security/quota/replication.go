@@ -9,8 +9,8 @@ import (
 // NoReplicationLimit is the rate of a Replication without a limit.
 const NoReplicationLimit = 1<<63 - 1
 
-// Replication limits the bytes that brokers copy from each other, or between log directories. Unlike a client quota, it
-// computes no throttle time: while the limit is exceeded, nothing more is copied.
+// Replication limits the bytes that followers fetch from leaders, or that a broker moves between log directories. Unlike a
+// client quota, it computes no throttle time: while the limit is exceeded, nothing more is transferred.
 //
 // The bytes are counted in consecutive periods, the "samples". The rate is that of Kafka's class SimpleRate: the bytes of the
 // last samples, divided by the time since the oldest of them began.
@@ -36,7 +36,7 @@ func (r *Replication) SetLimit(bytesPerSecond int64) { r.limit.Store(bytesPerSec
 // Limited reports whether there is a limit.
 func (r *Replication) Limited() bool { return r.limit.Load() != NoReplicationLimit }
 
-// Record counts bytes that were copied.
+// Record counts bytes that were transferred.
 func (r *Replication) Record(bytes int, now time.Time) {
 	if bytes == 0 || !r.Limited() {
 		return
@@ -54,7 +54,7 @@ func (r *Replication) clock(now time.Time) int64 {
 	return now.Sub(r.zero).Milliseconds()
 }
 
-// Exceeded reports whether more than the limit was copied.
+// Exceeded reports whether more than the limit was transferred.
 func (r *Replication) Exceeded(now time.Time) bool {
 	limit := r.limit.Load()
 	if limit == NoReplicationLimit {
@@ -68,12 +68,12 @@ func (r *Replication) Exceeded(now time.Time) bool {
 // recheck is how soon a limit that is exceeded is checked again.
 const recheck = 50 * time.Millisecond
 
-// Next divides the bytes that the limit allows in a second into chunksPerSecond chunks. A chunk is counted only
-// after it was copied, so small chunks keep the rate close to the limit.
+// Next divides the bytes that the limit allows in a second into chunksPerSecond chunks. A chunk is counted only after it was
+// transferred, so small chunks keep the rate close to the limit.
 const chunksPerSecond = 8
 
-// Next returns how many bytes to copy now, between least and most. If the limit is exceeded, it returns
-// how long to wait before the next call instead.
+// Next returns how many bytes to transfer now, between least and most. If the limit is exceeded, it returns how long to wait
+// before the next call instead.
 func (r *Replication) Next(now time.Time, least, most int64) (bytes int64, wait time.Duration) {
 	if r.Exceeded(now) {
 		return 0, recheck

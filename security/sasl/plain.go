@@ -12,7 +12,6 @@ import (
 // Plain is the mechanism of RFC 4616: the client sends its password.
 const Plain = "PLAIN"
 
-// plainServer checks names and passwords.
 type plainServer struct {
 	password func(user string) (password string, ok bool)
 	identity Identity

@@ -31,9 +31,9 @@ const maxClientIterations = 1_000_000
 type client struct {
 	cfg       ClientConfig
 	nonce     string
-	step      int    // how often Step was called
+	step      int
 	bare      string // the first message without its header; the proof and the signature cover this text
-	signature []byte // the signature that the server has to send
+	signature []byte
 }
 
 // NewClient returns the client's side of one authentication.

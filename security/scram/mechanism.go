@@ -64,7 +64,6 @@ func (m Mechanism) newHash() hash.Hash {
 	return sha512.New()
 }
 
-// size returns the length of a key.
 func (m Mechanism) size() int {
 	if m == SHA256 {
 		return sha256.Size

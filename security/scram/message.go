@@ -9,9 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// This file parses and encodes the messages of SCRAM (RFC 5802). They are lists of name=value fields with commas in between. The
-// client sends its user name and a random nonce. The server extends the nonce, and adds the salt and iterations of the password's
-// hash. The client then proves that it knows the password, by signing the text of the messages so far.
+// This file parses and encodes the messages of SCRAM (RFC 5802). They are lists of name=value fields with commas in between.
 
 // clientFirst is the first message of a client: n,[a=authzid],n=user,r=nonce[,name=value]…
 //

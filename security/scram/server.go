@@ -30,16 +30,11 @@ type Token struct {
 // tokenAuth is the name of an extension. Clients that authenticate by delegation token send it with the value "true".
 const tokenAuth = "tokenauth"
 
-// server is the server's side of one exchange, which has four messages (RFC 5802):
-//
-//  1. The client sends its user name and a nonce.
-//  2. The server sends the challenge: the extended nonce, and the salt and iterations of the user's password.
-//  3. The client sends a proof that it knows the password. The proof signs all the messages so far.
-//  4. The server sends its own signature of them.
+// server is the server's side of one exchange. The type client describes its four messages.
 type server struct {
 	cfg         ServerConfig
 	nonce       func() string // randomText, except in tests
-	step        int           // how many messages the client has sent
+	step        int
 	user        string
 	credential  Credential // the user's, or a made-up one if refusal is set
 	refusal     error      // why this exchange fails, whatever the client proves; nil if it does not
@@ -67,7 +62,6 @@ func (s *server) Step(token []byte) (response []byte, done bool, err error) {
 	return nil, false, errors.New("the SCRAM client goes on after the last message")
 }
 
-// first handles the client's first message, and returns the challenge.
 func (s *server) first(token []byte) ([]byte, error) {
 	m, err := parseClientFirst(token)
 	if err != nil {
@@ -83,7 +77,7 @@ func (s *server) first(token []byte) ([]byte, error) {
 	if byToken {
 		known = s.findToken(m.user)
 	} else {
-		s.credential, known = s.cfg.Users.find(s.cfg.Mechanism, m.user) // an unknown user gets a made-up credential
+		s.credential, known = s.cfg.Users.find(s.cfg.Mechanism, m.user)
 		s.identity = sasl.Identity{Principal: security.User(m.user)}
 	}
 	// A refusal is only recorded here, and reported after the final message. An earlier error would reveal whether the user exists.
@@ -100,7 +94,7 @@ func (s *server) first(token []byte) ([]byte, error) {
 	s.clientNonce = len(m.nonce)
 	s.challenge = serverFirst{nonce: m.nonce + s.nonce(), salt: s.credential.Salt, iterations: s.credential.Iterations}
 	response := s.challenge.encode()
-	s.signed = m.bare + "," + response // m.bare is the client's message without its header
+	s.signed = m.bare + "," + response
 	return []byte(response), nil
 }
 

@@ -94,7 +94,6 @@ func (u *Users) fakeCredential(m Mechanism, name string) Credential {
 	return c
 }
 
-// iterationCounts says how many credentials have each number of iterations.
 type iterationCounts map[int]int
 
 func (c iterationCounts) add(iterations int) { c[iterations]++ }

@@ -19,11 +19,11 @@ import (
 // Endpoint has the current TLS configuration of a listener. It is safe for concurrent use. New
 // connections get the latest configuration, and existing ones keep theirs.
 type Endpoint struct {
-	betweenBrokers bool  // brokers connect to each other through this listener
+	betweenBrokers bool
 	rules          rules // ssl.principal.mapping.rules
 
-	current   atomic.Pointer[state] // the parsed key store and trust store, and the configuration made from them
-	reloading sync.Mutex            // serializes Check and Reload
+	current   atomic.Pointer[state]
+	reloading sync.Mutex // serializes Check and Reload
 }
 
 // New reads the key store and the trust store. betweenBrokers means that brokers connect to each other through this listener. As in
@@ -42,7 +42,7 @@ func New(settings config.TLS, betweenBrokers bool) (*Endpoint, error) {
 		return nil, err
 	}
 	if betweenBrokers {
-		if err := connect(s, s); err != nil { // a TLS handshake in memory
+		if err := connect(s, s); err != nil {
 			return nil, fmt.Errorf("brokers with these settings could not connect to each other: %w", err)
 		}
 	}
@@ -103,7 +103,7 @@ func (e *Endpoint) Reload(settings config.TLS) (changed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if s == nil { // nothing has changed
+	if s == nil {
 		return false, nil
 	}
 	e.current.Store(s)

@@ -19,7 +19,7 @@ func connect(server, client *state) error {
 	defer near.Close()
 	dialed := make(chan error, 1)
 	go func() {
-		var hostsToCheck []string // none
+		var hostsToCheck []string
 		dialed <- tls.Client(dialing, client.client(hostsToCheck)).Handshake()
 		close(dialing.out)
 	}()
@@ -33,7 +33,7 @@ func connect(server, client *state) error {
 	case clientError != nil:
 		return Explain(clientError)
 	}
-	return Explain(serverError) // nil if the handshake has succeeded
+	return Explain(serverError)
 }
 
 // isLocal reports whether an error of a handshake comes from this side, and not from the other one.
@@ -49,7 +49,6 @@ func isLocal(err error) bool {
 	return !isAlert
 }
 
-// connectTimeout bounds a handshake inside the process.
 const connectTimeout = 10 * time.Second
 
 // bufferedConn is an end of a pipe for such a handshake. Its writes do not wait for the other end. A plain pipe would block if both
@@ -59,7 +58,6 @@ type bufferedConn struct {
 	out chan []byte // the queued writes; closing it closes the pipe's end after they are sent
 }
 
-// maxWrites is more than the number of writes in a handshake.
 const maxWrites = 100
 
 func newBufferedConn(end net.Conn) bufferedConn {

@@ -14,8 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/keystore"
 )
 
-// This file has the checks before a running listener switches to a new key store or trust store. The type state has the parsed
-// content of a listener's two stores.
+// This file has the checks before a running listener switches to a new key store or trust store.
 
 // checkStoresPresent refuses to add a store, or to remove the key store, as Kafka does.
 func checkStoresPresent(before, after config.TLS) error {

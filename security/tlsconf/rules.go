@@ -17,7 +17,7 @@ type rules []rule
 // subject and changes nothing.
 type rule struct {
 	pattern     *regexp.Regexp
-	whole       *regexp.Regexp // matches if pattern matches the whole subject
+	whole       *regexp.Regexp
 	replacement javaregexp.Template
 	letters     func(string) string // to lower or upper case, nil if they stay
 }
@@ -54,7 +54,7 @@ func parseRules(text string) (rules, error) {
 		one := found[1]
 		m := ruleParser().FindStringSubmatch(one)
 		switch {
-		case one == "": // nothing between two commas
+		case one == "":
 		case m == nil:
 			return nil, fmt.Errorf("%q is not a rule: write DEFAULT or RULE:pattern/replacement/, then nothing, L or U", one)
 		case m[defaultGroup] != "":
@@ -101,13 +101,12 @@ func escapeMissingGroups(replacement string, groups int) string {
 	})
 }
 
-// apply returns the name for a subject by the first rule that matches.
 func (rs rules) apply(subject string) (name string, ok bool) {
 	if rs == nil {
 		return subject, true
 	}
 	for _, r := range rs {
-		if r.pattern == nil { // DEFAULT
+		if r.pattern == nil {
 			return subject, true
 		}
 		if r.whole.MatchString(subject) {

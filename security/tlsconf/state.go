@@ -31,7 +31,6 @@ type state struct {
 	unusable     []string // warnings about certificates that were skipped, or that peers written in Go refuse
 }
 
-// stores is the content of a key store and of a trust store.
 type stores struct{ keys, trusted []byte }
 
 func readStores(settings config.TLS) (s stores, err error) {
@@ -61,7 +60,6 @@ func newState(settings config.TLS, content stores) (*state, error) {
 	return s, nil
 }
 
-// hasStoresOf reports whether the settings name the stores of this state.
 func (s *state) hasStoresOf(settings config.TLS) bool {
 	return s.settings.KeyStore == settings.KeyStore && s.settings.TrustStore == settings.TrustStore
 }
@@ -131,7 +129,6 @@ func format(s config.Store) keystore.Format {
 	return keystore.Binary
 }
 
-// storeError says which store an error is about.
 func storeError(s config.Store, err error) error {
 	if path, ok := errors.AsType[*fs.PathError](err); ok {
 		err = path.Err // the message below names the file already
@@ -170,7 +167,6 @@ func read(store config.Store) ([]byte, error) {
 	return content, err
 }
 
-// warnings returns what is wrong with the certificates now.
 func (s *state) warnings() []string {
 	warnings := slices.Clone(s.unusable)
 	check := func(store config.Store, certificates []*x509.Certificate) {
@@ -185,7 +181,6 @@ func (s *state) warnings() []string {
 	return warnings
 }
 
-// ownCertificates returns the chains of all private keys.
 func (s *state) ownCertificates() (all []*x509.Certificate) {
 	for _, e := range s.keys {
 		if e.Key != nil {
@@ -195,7 +190,6 @@ func (s *state) ownCertificates() (all []*x509.Certificate) {
 	return all
 }
 
-// checkDates returns an error if a certificate is not valid now.
 func checkDates(c *x509.Certificate) error {
 	const layout = "2006-01-02 15:04:05 MST"
 	switch now := time.Now(); {

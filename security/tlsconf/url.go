@@ -18,7 +18,7 @@ func ForURL(settings *config.TLS, address string) (*tls.Config, error) {
 		return nil, err
 	}
 	const betweenBrokers = false
-	endpoint, err := New(*settings, betweenBrokers) // reads the key store and the trust store
+	endpoint, err := New(*settings, betweenBrokers)
 	if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,6 @@ import (
 // "none" is missing, and so gets the zero value, tls.NoClientCert.
 var clientAuth = map[string]tls.ClientAuthType{"required": tls.RequireAnyClientCert, "requested": tls.RequestClientCert}
 
-// serverConfig returns the configuration for accepted connections.
 func (s *state) serverConfig() *tls.Config {
 	c := s.config()
 	c.ClientAuth = clientAuth[s.settings.ClientAuth]
@@ -42,7 +41,6 @@ func (s *state) serverConfig() *tls.Config {
 	return c
 }
 
-// client returns a configuration for one connection to a server with one of these names.
 func (s *state) client(names []string) *tls.Config {
 	c := s.config()
 	c.InsecureSkipVerify = true // VerifyConnection does the check instead
@@ -81,7 +79,7 @@ func (s *state) clientCertificate(request *tls.CertificateRequestInfo) (*tls.Cer
 		return len(request.AcceptableCAs) == 0 || slices.ContainsFunc(request.AcceptableCAs, isIssuer)
 	}
 	for _, e := range s.keys {
-		if e.Key == nil { // this entry of the key store is only a certificate
+		if e.Key == nil {
 			continue
 		}
 		// s.certificates has the same entry in the form for crypto/tls.
@@ -90,7 +88,7 @@ func (s *state) clientCertificate(request *tls.CertificateRequestInfo) (*tls.Cer
 			return &s.certificates[i], nil
 		}
 	}
-	return &tls.Certificate{}, nil // no certificate
+	return &tls.Certificate{}, nil
 }
 
 // serverRole returns what the key of a server does in a handshake with this cipher suite: it decrypts with TLS_RSA_*, and signs
@@ -114,7 +112,6 @@ func (s *state) verify(chain []*x509.Certificate, role pki.Role) error {
 	return nil
 }
 
-// verifyHost checks whether the certificate of a server is for one of these names.
 func (s *state) verifyHost(c *x509.Certificate, names []string) error {
 	if !s.settings.CheckHostname || len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return hasName(c, name) }) {
 		return nil
@@ -126,7 +123,7 @@ func (s *state) verifyHost(c *x509.Certificate, names []string) error {
 // endpointProperty returns the name of the setting that turns off the check of host names. Connections to ZooKeeper have their own
 // setting.
 func endpointProperty(s *state) string {
-	if strings.HasPrefix(s.settings.TrustStore.Properties, "zookeeper.") { // Properties is the common prefix of the store's settings
+	if strings.HasPrefix(s.settings.TrustStore.Properties, "zookeeper.") {
 		return "zookeeper.ssl.endpoint.identification.algorithm"
 	}
 	return "ssl.endpoint.identification.algorithm"
@@ -146,7 +143,6 @@ func hasName(c *x509.Certificate, host string) bool {
 	return byCommonName.VerifyHostname(host) == nil
 }
 
-// hostNames lists the hosts that a certificate is for.
 func hostNames(c *x509.Certificate) []string {
 	names := slices.Clone(c.DNSNames)
 	for _, ip := range c.IPAddresses {

@@ -12,7 +12,7 @@ import (
 type call struct {
 	op        *Op
 	body      zkproto.Record
-	index     int // index of the operation, and of its result
+	index     int
 	lostConns int // how many connections were lost while the operation was in flight
 
 	group  *group
@@ -25,7 +25,6 @@ type call struct {
 // sends them again, so callers never see it.
 var errConnection = errors.New("connection lost")
 
-// outcome returns the result of a call with a response.
 func (k *call) outcome() Result {
 	r := k.result
 	r.Resent = k.lostConns > 0
@@ -35,7 +34,6 @@ func (k *call) outcome() Result {
 	return r
 }
 
-// failed returns the result of a call that will get no response.
 func (k *call) failed(err error) Result {
 	e := k.op.wrapError(err)
 	e.Resent = k.lostConns > 0
@@ -45,7 +43,7 @@ func (k *call) failed(err error) Result {
 // group is a list of calls that are sent together.
 type group struct {
 	calls      []*call
-	unfinished int           // calls without a result; owned by the dispatcher, the goroutine that makes the client's callbacks
+	unfinished int           // calls without a result; owned by the dispatcher
 	release    func()        // frees one call's place in the limit on operations in flight
 	done       chan struct{} // closed when every call has a result
 }

@@ -24,9 +24,9 @@ type Client struct {
 	listeners []func(Event)
 
 	watches  watches
-	lastZxid int64 // the newest ZooKeeper transaction id that the client has seen
+	lastZxid int64
 
-	counts      counts      // for metrics
+	counts      counts
 	readsSingly atomic.Bool // the server does not know the operation multiRead, so reads are sent one by one
 	noAddWatch  atomic.Bool // the server has refused the operation addWatch
 
@@ -42,8 +42,8 @@ type Client struct {
 	allRefuse    bool                    // all addresses have refused the latest attempts
 	failStart    context.CancelCauseFunc // lets run end a waiting Start if ZooKeeper refuses the client; nil after Start
 
-	cancel  context.CancelFunc // ends run
-	stopped chan struct{}      // closed when all goroutines have ended; nil before Start
+	cancel  context.CancelFunc
+	stopped chan struct{} // closed when all goroutines have ended; nil before Start
 }
 
 // New validates cfg. It does not connect; Start does.
@@ -101,7 +101,6 @@ func (c *Client) DisconnectedSince() (since time.Time, disconnected bool) {
 	return c.lastContact, c.conn == nil
 }
 
-// recordContact records that ZooKeeper has responded to a request that was sent at sentAt.
 func (c *Client) recordContact(sentAt time.Time) {
 	c.mu.Lock()
 	if sentAt.After(c.lastContact) {
@@ -116,7 +115,6 @@ func (c *Client) signal() {
 	c.changed = make(chan struct{})
 }
 
-// notify queues an event for the listeners.
 func (c *Client) notify(kind EventKind, id ID) {
 	c.dispatch.put(func() {
 		for _, listen := range c.listeners {

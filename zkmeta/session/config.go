@@ -62,7 +62,6 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// dial connects to an address of a server.
 func (c *Config) dial(ctx context.Context, to target) (net.Conn, error) {
 	conn, err := c.Dial(ctx, to.address)
 	if errors.Is(err, syscall.ECONNREFUSED) {
@@ -94,7 +93,6 @@ func cleanChroot(chroot string) (string, error) {
 	return chroot, nil
 }
 
-// withDefaults validates c and sets default values.
 func (c Config) withDefaults() (Config, error) {
 	var err error
 	if len(c.Servers) == 0 {

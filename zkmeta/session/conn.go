@@ -23,8 +23,8 @@ type conn struct {
 	net        net.Conn
 	in         *bufio.Reader
 	timeout    time.Duration // session timeout that the server granted
-	wake       chan struct{} // holds a token while there may be output in out
-	dead       chan struct{} // closed by fail
+	wake       chan struct{}
+	dead       chan struct{}
 	goroutines sync.WaitGroup
 	responded  bool     // the server has sent at least one frame; owned by the reader
 	largeNodes []string // the nodes that warnIfLarge has warned of; owned by the reader
@@ -42,8 +42,7 @@ func (cn *conn) start() {
 	cn.goroutines.Go(cn.read)
 }
 
-// send queues a group of operations ("calls"). It returns false if the connection is dead; then it has done
-// nothing.
+// send queues a group of calls. It returns false if the connection is dead; then it has done nothing.
 func (cn *conn) send(g *group) bool {
 	cn.mu.Lock()
 	if cn.err != nil {

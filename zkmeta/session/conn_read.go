@@ -10,11 +10,9 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// This file has the goroutine that reads from a connection to ZooKeeper. cn.pending has the operations ("calls") that wait for a
-// response. The reader does not deliver results or watch events itself. It puts them into the client's dispatcher: one goroutine that
-// runs all callbacks in order.
+// This file has the goroutine that reads from a connection to ZooKeeper. cn.pending has the calls that wait for a response. The
+// reader does not deliver results or watch events itself. It puts them into the client's dispatcher.
 
-// read handles responses and events until the connection fails.
 func (cn *conn) read() {
 	defer cn.failPending()
 	for {
@@ -55,7 +53,6 @@ func (cn *conn) readFrame() (h zkproto.ReplyHeader, body []byte, err error) {
 	return zkproto.ParseResponse(frame)
 }
 
-// handle processes one frame from the server.
 func (cn *conn) handle(h zkproto.ReplyHeader, body []byte) error {
 	switch h.XID {
 	case zkproto.XIDWatch:
@@ -67,7 +64,7 @@ func (cn *conn) handle(h zkproto.ReplyHeader, body []byte) error {
 		cn.mu.Unlock()
 		cn.client.recordContact(at) // the session was certainly alive when the ping was sent
 		return nil
-	case zkproto.XIDSetWatches: // the response to the request that renews the watches after a reconnect
+	case zkproto.XIDSetWatches:
 		if h.Err != 0 {
 			return fmt.Errorf("set the watches again: %w", h.Err)
 		}
@@ -98,16 +95,15 @@ func (cn *conn) takePending(h zkproto.ReplyHeader) (*call, error) {
 	return call, nil
 }
 
-// errClosed is the reason why a connection ends after the client has closed its session.
 var errClosed = errors.New("session closed")
 
 // complete sets the result of a call that was removed from pending. If it returns an error, the connection ends.
 func (cn *conn) complete(call *call, h zkproto.ReplyHeader, body []byte) error {
 	if h.Zxid > 0 {
-		cn.client.lastZxid = h.Zxid // the newest transaction that this client has seen
+		cn.client.lastZxid = h.Zxid
 	}
 	cn.client.recordContact(call.sentAt)
-	cn.client.counts.latency.Since(call.sentAt) // for the metrics
+	cn.client.counts.latency.Since(call.sentAt)
 	result := Result{}
 	cn.warnIfLarge(call.op, len(body))
 	decodeErr := call.op.decode(cn.client.cfg.Chroot, h.Err, body, &result)
@@ -140,7 +136,6 @@ func (cn *conn) warnIfLarge(op *Op, size int) {
 		"znode", op.path, "bytes", size, "limit", limit)
 }
 
-// event calls the watches that a watch event fires.
 func (cn *conn) event(body []byte) error {
 	var e zkproto.WatcherEvent
 	if err := zkproto.Unmarshal(body, &e); err != nil {

@@ -16,12 +16,11 @@ import (
 type dispatcher struct {
 	mu    sync.Mutex
 	queue []func()
-	wake  chan struct{} // holds a token while the queue may have something
+	wake  chan struct{}
 }
 
 func newDispatcher() *dispatcher { return &dispatcher{wake: make(chan struct{}, 1)} }
 
-// put appends a callback to the queue.
 func (d *dispatcher) put(call func()) {
 	d.mu.Lock()
 	d.queue = append(d.queue, call)

@@ -59,7 +59,7 @@ func (c *Client) Do1(ctx context.Context, session ID, op Op) (Result, error) {
 func (c *Client) newCalls(ops []Op, results []Result) []*call {
 	calls := make([]*call, 0, len(ops))
 	for i := range ops {
-		body, err := ops[i].record(&c.cfg) // checks the operation, and builds the body of its request
+		body, err := ops[i].record(&c.cfg)
 		if err == nil && ops[i].Size() > c.cfg.MaxPacketBytes {
 			err = &TooLargeError{Size: ops[i].Size(), Limit: c.cfg.MaxPacketBytes}
 		}

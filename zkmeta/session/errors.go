@@ -45,7 +45,7 @@ func (e *TooLargeError) Is(target error) bool { return target == ErrTooLarge }
 type OpError struct {
 	Op     string // "get", "create", …
 	Path   string // without the chroot; in a Multi, of the operation that failed
-	Resent bool   // the request was sent again after a lost connection, so its first copy may have succeeded
+	Resent bool   // the request was sent again after a lost connection, so its first attempt may have succeeded
 	Err    error
 }
 

@@ -30,7 +30,7 @@ func (c *Client) ChildrenOfAll(ctx context.Context, session ID, paths []string) 
 
 // readAll packs the reads into ZooKeeper's multiRead requests, at most perRequest in each. Each read has its own result.
 func (c *Client) readAll(ctx context.Context, session ID, all []Op, perRequest int) []Result {
-	if c.readsSingly.Load() || len(all) < 2 { // readsSingly means that the server has no multiRead
+	if c.readsSingly.Load() || len(all) < 2 {
 		return c.Do(ctx, session, all...)
 	}
 	var ops []Op

@@ -12,13 +12,10 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// passwordSize is the size of a session's password in bytes.
 const passwordSize = 16
 
-// errSessionExpired means that the server rejected a session because it has expired.
 var errSessionExpired = errors.New("the session has expired")
 
-// sessionInfo is what a client needs to resume a session.
 type sessionInfo struct {
 	id       ID
 	password []byte
@@ -64,7 +61,6 @@ func (c *Config) open(ctx context.Context, server target, session sessionInfo,
 	return nc, in, granted, nil
 }
 
-// handshake opens or resumes a session on a new connection.
 func handshake(nc net.Conn, in *bufio.Reader, session sessionInfo, lastZxid int64, maxPacket int) (sessionInfo, error) {
 	password := session.password
 	if session.id == 0 {
@@ -80,7 +76,7 @@ func handshake(nc net.Conn, in *bufio.Reader, session sessionInfo, lastZxid int6
 	if _, err := nc.Write(zkproto.AppendFrame(nil, &request)); err != nil {
 		return sessionInfo{}, fmt.Errorf("connect request: %w", err)
 	}
-	frame, err := zkproto.ReadFrame(in, maxPacket, nil) // nil: no buffer to reuse
+	frame, err := zkproto.ReadFrame(in, maxPacket, nil)
 	if err != nil {
 		// A server closes the connection without a response if it is behind this client, or
 		// is not serving.
@@ -138,7 +134,6 @@ func CloseSession(ctx context.Context, cfg Config, id ID, password []byte) error
 	}
 }
 
-// closeSessionAt makes one attempt to resume and close a session, at one server.
 func closeSessionAt(ctx context.Context, cfg Config, server target, timeout time.Duration, session sessionInfo) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -150,7 +145,7 @@ func closeSessionAt(ctx context.Context, cfg Config, server target, timeout time
 	defer nc.Close()
 	stop := context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
-	const xid = 1 // the id of the request, which its response repeats
+	const xid = 1
 	if _, err := nc.Write(zkproto.AppendRequest(nil, zkproto.RequestHeader{XID: xid, Op: zkproto.OpCloseSession}, nil)); err != nil {
 		return fmt.Errorf("close session: %w", err)
 	}

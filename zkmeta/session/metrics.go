@@ -6,10 +6,9 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
-// counts are the metrics of a client since New.
 type counts struct {
 	connected, disconnected, expired metrics.Counter
-	refused                          metrics.Counter   // failed authentications
+	refused                          metrics.Counter
 	latency                          metrics.Histogram // of operations, from sending to the response, in nanoseconds
 	waited                           metrics.Counter   // how long callers of Do have waited, in nanoseconds
 }

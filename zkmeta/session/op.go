@@ -25,10 +25,10 @@ type Op struct {
 	data     []byte
 	version  int32
 	mode     Mode
-	acl      []ACL // of SetACL
+	acl      []ACL
 	watch    *Watch
 	multi    []Op
-	noChroot bool // path is not relative to the chroot
+	noChroot bool
 }
 
 // Get reads a node's data. The watch w may be nil. The watch is set only if the node exists,
@@ -106,8 +106,7 @@ type Result struct {
 	// Multi contains one result per operation of a Multi. If the Multi failed, the
 	// operation that failed has its own error, and all others have ErrRolledBack.
 	Multi []Result
-	// Resent means that the connection was lost and the request was sent again. The result
-	// may then belong to the second copy, while the first copy has succeeded. For example, a
-	// Create then fails because its own node exists.
+	// Resent means that the connection was lost and the request was sent again. The result may then belong to the second
+	// attempt, while the first one has succeeded. For example, a Create then fails because its own node exists.
 	Resent bool
 }

@@ -8,10 +8,9 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// This file turns an Op into a ZooKeeper request, and the response into a Result. An Op can be a "multi" with several parts.
-// The parts of an OpMulti are writes and checks, which succeed or fail together. The parts of an OpMultiRead are reads.
+// This file turns an Op into a ZooKeeper request, and the response into a Result. An Op can be a multi with several parts. The
+// parts of an OpMulti are writes and checks, which succeed or fail together. The parts of an OpMultiRead are reads.
 
-// absolute adds the chroot to a path.
 func absolute(chroot, path string) string {
 	if path == "/" && chroot != "" {
 		return chroot
@@ -19,7 +18,6 @@ func absolute(chroot, path string) string {
 	return chroot + path
 }
 
-// relative removes the chroot from a path that the server returned.
 func relative(chroot, path string) string {
 	if path == chroot {
 		return "/"
@@ -37,7 +35,7 @@ func (op *Op) record(cfg *Config) (zkproto.Record, error) {
 		multi := &zkproto.MultiRequest{Ops: make([]zkproto.Operation, len(op.multi))}
 		for i := range op.multi {
 			part := &op.multi[i]
-			var allowedIn zkproto.Op // the kind of multi that may have this part
+			var allowedIn zkproto.Op
 			switch part.kind {
 			case zkproto.OpCreate, zkproto.OpSetData, zkproto.OpDelete, zkproto.OpCheck:
 				allowedIn = zkproto.OpMulti
@@ -75,7 +73,7 @@ func (op *Op) record(cfg *Config) (zkproto.Record, error) {
 		return &zkproto.SetDataRequest{Path: path, Data: op.data, Version: op.version}, nil
 	case zkproto.OpSetACL:
 		return &zkproto.SetACLRequest{Path: path, ACL: op.acl, Version: AnyVersion}, nil
-	case zkproto.OpDelete, zkproto.OpCheck: // both have the same fields
+	case zkproto.OpDelete, zkproto.OpCheck:
 		return &zkproto.DeleteRequest{Path: path, Version: op.version}, nil
 	case zkproto.OpSync, zkproto.OpGetACL:
 		return &zkproto.PathRequest{Path: path}, nil
@@ -104,7 +102,6 @@ func (op *Op) decode(chroot string, code zkproto.Error, body []byte, r *Result) 
 	return nil
 }
 
-// copyResponse copies the fields of a successful response into r.
 func (op *Op) copyResponse(chroot string, response zkproto.Record, r *Result) {
 	switch response := response.(type) {
 	case *zkproto.GetDataResponse:
@@ -183,7 +180,6 @@ func (op *Op) wrapError(err error) *OpError {
 	return &OpError{Op: op.kind.String(), Path: path, Err: err}
 }
 
-// absolutePath returns the path of op including the chroot.
 func (op *Op) absolutePath(chroot string) string {
 	if op.noChroot {
 		return op.path

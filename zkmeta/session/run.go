@@ -10,7 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// run keeps the client connected until ctx ends or the session is closed.
 func (c *Client) run(ctx context.Context) {
 	servers := newServerList(c.cfg)
 	defer c.disconnected(ErrStopped)
@@ -23,7 +22,7 @@ func (c *Client) run(ctx context.Context) {
 		switch {
 		case err == nil:
 			reason := c.runConnection(ctx, cn, server)
-			if reason == errClosed { // the client itself has closed the session
+			if reason == errClosed {
 				c.endSession()
 				return
 			}
@@ -32,13 +31,13 @@ func (c *Client) run(ctx context.Context) {
 			}
 			servers.pause(ctx)
 		case errors.Is(err, errSessionExpired):
-			servers.succeeded() // the server has responded, so reset the back-off
+			servers.succeeded()
 			id, stopping := c.endSession()
 			if stopping {
 				return // the client has closed the session itself, and only the response to that was lost
 			}
 			c.notifyExpired(ctx, id)
-		case ctx.Err() == nil: // any other failure, unless the end of ctx has caused it
+		case ctx.Err() == nil:
 			c.cfg.Logger.Debug("zookeeper connect failed", "server", server.String(), "err", err)
 			c.connectFailed(fmt.Errorf("%v: %w", server, err))
 			servers.pause(ctx)
@@ -58,7 +57,7 @@ func (c *Client) connectFailed(err error) {
 		return
 	}
 	c.counts.refused.Inc()
-	if c.failStart != nil { // Start is still waiting
+	if c.failStart != nil {
 		c.failStart(err)
 	} else if !refusedBefore {
 		c.cfg.Logger.Warn("zookeeper no longer accepts the credentials; the client keeps trying", "err", err)
@@ -105,12 +104,12 @@ func (c *Client) runConnection(ctx context.Context, cn *conn, server target) err
 	c.counts.connected.Inc()
 	c.notify(Connected, cn.session)
 	cn.start()
-	async.Signal(cn.wake) // makes the writer send the requests that connect has queued
+	async.Signal(cn.wake)
 	c.mu.Lock()
 	c.stopTimeoutTimer()
 	c.conn = cn
 	c.connectErr = nil
-	c.signal() // wakes the operations that wait for a connection
+	c.signal()
 	c.mu.Unlock()
 
 	select {

@@ -28,7 +28,6 @@ func authenticate(nc net.Conn, in *bufio.Reader, client sasl.Client, maxPacket i
 	}
 }
 
-// exchangeTokens sends a token and returns the server's response.
 func exchangeTokens(nc net.Conn, in *bufio.Reader, xid int32, token []byte, maxPacket int) ([]byte, error) {
 	if token == nil {
 		token = []byte{} // nil would be sent as null, on which the server fails

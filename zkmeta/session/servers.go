@@ -30,17 +30,16 @@ const (
 type serverList struct {
 	servers   []string // as configured
 	resolve   func(ctx context.Context, host string) ([]string, error)
-	nextIndex int                 // index of the next server to try
+	nextIndex int
 	attempts  int                 // servers tried since the last successful connection
 	resolved  map[string][]string // last known addresses of each server
 	remaining []target            // addresses of the current server that are not tried yet
-	last      target              // the address returned last
-	refusing  map[string]bool     // the addresses that have refused a connection since the last attempt with another result
+	last      target
+	refusing  map[string]bool // the addresses that have refused a connection since the last attempt with another result
 }
 
-// target is a server's address.
 type target struct {
-	server  string // as configured
+	server  string
 	address string
 }
 
@@ -102,7 +101,6 @@ func (l *serverList) addressesOf(server string) []string {
 	return []string{server}
 }
 
-// recordResult records how the attempt at the last address has ended.
 func (l *serverList) recordResult(err error) {
 	if _, refused := errors.AsType[refusedError](err); refused {
 		l.refusing[l.last.address] = true
@@ -134,7 +132,6 @@ func (l *serverList) succeeded() {
 // The pause doubles with each round. Up to half of it is random, so that the clients of an
 // ensemble do not all reconnect at the same time.
 func (l *serverList) pause(ctx context.Context) {
-	// A round is complete when each server has been tried once more, with all its addresses.
 	roundComplete := len(l.remaining) == 0 && l.attempts > 0 && l.attempts%len(l.servers) == 0
 	if !roundComplete {
 		return

@@ -5,7 +5,6 @@ import (
 	"time"
 )
 
-// errSilent is the reason why ChangeServer ends a connection.
 var errSilent = errors.New("the server does not respond to an urgent request")
 
 // refusedError means that the address of a ZooKeeper server has refused a connection. ECONNREFUSED alone does not show that, because
@@ -27,14 +26,12 @@ func (c *Client) SilentFor(d time.Duration) bool {
 	return time.Since(c.lastContact) >= d && !isDown
 }
 
-// beginAttempt records that the client begins to look up a server and to connect to it.
 func (c *Client) beginAttempt() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.attemptBegan = time.Now()
 }
 
-// endAttempt records the end of that attempt, and whether all addresses refuse connections now.
 func (c *Client) endAttempt(allRefuse bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

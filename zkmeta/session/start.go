@@ -11,7 +11,7 @@ import (
 // If Config.ConnectTimeout passes, ctx ends or authentication fails before that, it stops the
 // client and returns why the last attempt failed. ctx limits only the start. Call Stop to end the client.
 func (c *Client) Start(ctx context.Context) error {
-	runCtx, endRun := context.WithCancel(context.WithoutCancel(ctx)) // lasts until the client stops
+	runCtx, endRun := context.WithCancel(context.WithoutCancel(ctx))
 	c.cancel = endRun
 	c.stopped = make(chan struct{})
 	// If ZooKeeper refuses the client while Start waits, the connecting goroutine ends the wait through c.failStart.
@@ -54,16 +54,15 @@ func (c *Client) runWithDispatcher(ctx context.Context) {
 	dispatching.Wait()
 }
 
-// awaitSessionAndChroot waits for the first session and creates the chroot if it is missing.
 func (c *Client) awaitSessionAndChroot(ctx context.Context) error {
-	const anySession ID = 0 // as an argument, 0 means the current session, or the next one if there is none
+	const anySession ID = 0
 	if c.cfg.Chroot == "" {
 		_, _, err := c.await(ctx, anySession)
 		return err
 	}
 	exists := Exists(c.cfg.Chroot, nil)
-	exists.noChroot = true                   // the path is absolute; other paths are relative to the chroot
-	_, err := c.Do1(ctx, anySession, exists) // Do1 is Do for a single operation
+	exists.noChroot = true
+	_, err := c.Do1(ctx, anySession, exists)
 	if !errors.Is(err, ErrNoNode) {
 		return err
 	}

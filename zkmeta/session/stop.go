@@ -22,7 +22,7 @@ func (c *Client) Stop(ctx context.Context) error {
 	c.mu.Lock()
 	c.stopping = true
 	timeout := c.session.timeout
-	c.signal() // closes c.changed, which wakes the operations that wait for a connection
+	c.signal()
 	c.mu.Unlock()
 	ctx, done := context.WithTimeout(ctx, timeout/3)
 	defer done()
@@ -79,7 +79,6 @@ func (cn *conn) requestClose(ctx context.Context) error {
 	return request.result.Err
 }
 
-// shutdown ends all goroutines and waits for them.
 func (c *Client) shutdown() {
 	c.mu.Lock()
 	c.stopping = true

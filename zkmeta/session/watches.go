@@ -10,7 +10,6 @@ import (
 // packet limit of any server. The Java client uses the same value.
 const setWatchesBatch = 128 << 10
 
-// pathLengthBytes is the size of the length that precedes each path in a request.
 const pathLengthBytes = 4
 
 // watches are the watches that are set in a session, by full path (including the chroot).
@@ -35,7 +34,7 @@ func (ws watches) arm(op zkproto.Op, path string, w *Watch, code zkproto.Error) 
 	switch {
 	case op == zkproto.OpExists && code == zkproto.ErrNoNode:
 		kind = ws.exist
-	case code != 0: // the operation has failed
+	case code != 0:
 		return
 	case op == zkproto.OpGetData, op == zkproto.OpExists:
 		kind = ws.data
@@ -89,7 +88,6 @@ func (ws watches) rearm(zxid int64) []zkproto.SetWatchesRequest {
 	return b.requests
 }
 
-// setWatchesBuilder divides paths among setWatches requests.
 type setWatchesBuilder struct {
 	zxid     int64
 	requests []zkproto.SetWatchesRequest

@@ -14,7 +14,6 @@ import (
 // Dial opens a connection to a server.
 type Dial func(ctx context.Context, addr string) (net.Conn, error)
 
-// maxFrame limits the size of a relayed frame.
 const maxFrame = 16 << 20
 
 // Relay forwards connections between a client and a server, and cuts them at chosen points:
@@ -177,7 +176,6 @@ func (l *link) loseResponse(h zkproto.ReplyHeader) bool {
 	return ok && l.relay.loseResponse != nil && l.relay.loseResponse(op)
 }
 
-// forward writes a frame with its length prefix, and reports whether that has succeeded.
 func forward(to net.Conn, frame []byte) bool {
 	_, err := to.Write(append(zkproto.AppendInt(nil, int32(len(frame))), frame...))
 	return err == nil

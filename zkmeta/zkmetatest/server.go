@@ -27,7 +27,6 @@ type Server struct {
 	MinTimeout time.Duration
 }
 
-// chroots counts the tests of this process on a real server.
 var chroots atomic.Int64
 
 // Start returns the server at the address in the environment variable ZOOKEEPER_CONNECT. If

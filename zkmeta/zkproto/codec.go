@@ -2,11 +2,10 @@
 // requests and responses, watch events and error codes. Each record can be encoded and
 // decoded, so the package serves both clients and servers.
 //
-// The encoding is the binary form of Hadoop's "jute": big-endian integers, one byte for a
-// boolean, and a 32-bit length before strings, byte buffers and vectors, where -1 means
-// null. Fields are in the order of ZooKeeper's zookeeper.jute. There are no tags and no
-// versions. The only optional field is the flag for read-only mode at the end of the connect
-// request and of its response.
+// The encoding is the binary form of Hadoop's "jute": big-endian integers, one byte for a boolean, and a 32-bit length before
+// strings, byte buffers and vectors, where -1 means null. Fields are in the order of ZooKeeper's zookeeper.jute. There are no
+// tags and no versions. The only optional field is the flag for read-only mode at the end of the connect request and of its
+// response. Each record has a method fields, which lists its fields in wire order for both the encoder and the decoder.
 //
 // Invalid input never causes a panic. The decoder allocates at most a small multiple of the
 // bytes that it has received.
@@ -57,7 +56,6 @@ func (d *Decoder) Err() error {
 	return nil
 }
 
-// fail records that a value is not allowed.
 func (d *Decoder) fail(format string, args ...any) {
 	if !d.r.Failed() {
 		d.cause = fmt.Errorf("%w: "+format, append([]any{ErrMalformed}, args...)...)

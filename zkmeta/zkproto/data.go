@@ -1,7 +1,6 @@
 package zkproto
 
-// This file has the records that several requests and responses share, and the record of a watch event. A record's method "fields"
-// returns pointers to its fields, in their order on the wire. Encoding and decoding both go through that list.
+// This file has the records that several requests and responses share, and the record of a watch event.
 
 // Stat describes a znode. Times are milliseconds since 1970.
 type Stat struct {

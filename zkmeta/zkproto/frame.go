@@ -72,7 +72,7 @@ func AppendResponse(dst []byte, h ReplyHeader, body Record) []byte {
 // which have no header.
 func AppendFrame(dst []byte, records ...Record) []byte {
 	start := len(dst)
-	dst = append(dst, 0, 0, 0, 0) // room for the length
+	dst = append(dst, 0, 0, 0, 0)
 	for _, r := range records {
 		if r != nil {
 			dst = Append(dst, r)

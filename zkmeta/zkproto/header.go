@@ -1,8 +1,5 @@
 package zkproto
 
-// Each type here has a method fields, which lists its fields in their order on the wire. The encoder and the decoder both walk that
-// list. A lastBool in it is an optional last byte, given as its value and a flag that says whether it is present.
-
 // RequestHeader precedes the body of every request except connect.
 type RequestHeader struct {
 	XID int32 // chosen by the client; the response contains it, too

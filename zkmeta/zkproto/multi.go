@@ -1,8 +1,8 @@
 package zkproto
 
 // A "multi" is a ZooKeeper transaction of several writes, and a "multiRead" is a batch of reads. Their lists have no length on the
-// wire. Each element follows a header, and a last header marks the end. The package's generic encoder cannot handle such lists. So
-// the method "fields", which normally lists a record's fields for that encoder, returns a codec here: an encode and a decode function.
+// wire. Each element follows a header, and a last header marks the end. The package's generic encoder cannot handle such lists. So the
+// method fields returns a codec here: an encode and a decode function.
 
 // Operation is one part of a multi or multiRead.
 type Operation struct {
@@ -26,7 +26,6 @@ func appendMultiHeader(dst []byte, op Op, done bool, err Error) []byte {
 	return AppendInt(dst, int32(err))
 }
 
-// appendMultiEnd appends the header that ends a list.
 func appendMultiEnd(dst []byte) []byte {
 	const done = true
 	return appendMultiHeader(dst, OpError, done, multiNoCode)

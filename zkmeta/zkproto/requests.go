@@ -2,9 +2,8 @@ package zkproto
 
 // This file has the bodies of ZooKeeper's requests. The comments use ZooKeeper's names for the operations, such as create2.
 //
-// Each body has a method named fields, which returns pointers to its fields in wire order. Encoding and decoding both go through that
-// list, and choose the format by the pointer's type. Enumerations are therefore converted to *int32, and a path that must not be null
-// to *requiredPath.
+// In the method fields, enumerations are converted to *int32, and a path that must not be null to *requiredPath, because the
+// pointer's type chooses the format.
 
 // CreateRequest is the body of create, create2 and createContainer.
 type CreateRequest struct {

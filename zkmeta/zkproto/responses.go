@@ -1,9 +1,6 @@
 package zkproto
 
 // This file has the bodies of ZooKeeper's responses. The comments use ZooKeeper's names for the operations, such as create2.
-//
-// Each body has a method fields, which returns pointers to its fields in their order on the wire. The package's encoder and decoder
-// both go through that list. For a field of a type that they do not support, the list has a codec: a pair of functions for it.
 
 // PathResponse is the response to create and sync.
 type PathResponse struct {

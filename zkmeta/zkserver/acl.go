@@ -17,7 +17,6 @@ type identity struct {
 	scheme, id string
 }
 
-// maxIdentities limits the number of identities of one connection.
 const maxIdentities = 32
 
 // openACL allows everything to everybody. Nearly all nodes have it, and share this slice.
@@ -90,7 +89,6 @@ func aclOfAuthenticated(identities []identity, perms int32) (acl []zkproto.ACL) 
 	return acl
 }
 
-// supportsACL reports whether an entry has a scheme that can be stored, and an id that is valid for that scheme.
 func (l *loop) supportsACL(a zkproto.ACL) bool {
 	switch a.Scheme {
 	case "world":

@@ -14,8 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// This file creates, opens and compacts the bbolt file in which the embedded ZooKeeper keeps its data.
-
 const (
 	// lockTimeout is how long OpenBolt waits for the file lock, in case the process that has it is
 	// about to end. The system releases the lock of a killed process at once.
@@ -54,7 +52,6 @@ func createBolt(path string) error {
 	return renameDurably(tmp, path)
 }
 
-// newFileName returns the temporary name under which a new or compacted store is written.
 func newFileName(path string) string { return path + ".new" }
 
 func renameDurably(from, to string) error {
@@ -95,7 +92,6 @@ func openDB(path string) (*bolt.DB, error) {
 	return nil, fmt.Errorf("open ZooKeeper store %s: %w: other processes replace the file again and again", path, ErrStoreInUse)
 }
 
-// openFile opens and locks a bbolt file, or creates it.
 func openFile(path string) (*bolt.DB, error) {
 	db, err := bolt.Open(path, 0o600, &bolt.Options{
 		Timeout: lockTimeout,
@@ -141,7 +137,7 @@ func compactIfHalfFree(db *bolt.DB, path string) (*bolt.DB, error) {
 	}
 	const bytesPerTransaction = 1 << 20
 	err = bolt.Compact(small, db, bytesPerTransaction)
-	if vfs.IsNoSpace(err) { // the store works without compaction
+	if vfs.IsNoSpace(err) {
 		return db, errors.Join(small.Close(), os.Remove(tmp))
 	}
 	if err == nil {

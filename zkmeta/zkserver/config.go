@@ -12,8 +12,6 @@ import (
 )
 
 // Config is the configuration of a Server. A field with the zero value gets its default.
-//
-// Internal connections are those of the process that embeds the server (see ServeInternal). All other clients are external.
 type Config struct {
 	// TickTime is ZooKeeper's time unit. It only sets the defaults of the session timeout
 	// limits. Default: 2 s.
@@ -55,10 +53,8 @@ const LargestRequest = 64 << 20
 // 32 KiB. ZooKeeper has no such limit except the frame size.
 const maxPathBytes = 16 << 10
 
-// handshakeTimeout is how long a connection may take to send its first request.
 const handshakeTimeout = 10 * time.Second
 
-// containerInterval is the time between two searches for container nodes that have lost their last child, and must be deleted.
 const containerInterval = time.Minute
 
 func (c Config) withDefaults() (Config, error) {

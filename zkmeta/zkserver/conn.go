@@ -13,8 +13,8 @@ import (
 //
 // Three goroutines use it:
 //   - The connection's reader decodes requests into c.queue.
-//   - The "loop" is the server's single goroutine that serves all connections. It finds those with work in its inbox. It takes
-//     requests from c.queue, appends responses and events to c.staged, and calls flush to move them to c.out.
+//   - The loop finds the connections with work in its inbox. It takes requests from c.queue, appends responses and events to
+//     c.staged, and calls flush to move them to c.out.
 //   - The connection's writer sends c.out.
 //
 // mu guards the fields in its group. It is held only for short operations, and never together with another lock.
@@ -28,7 +28,7 @@ type conn struct {
 	inbox    *inbox
 	clock    clock
 	auth     sasl.Server // the authentication in progress; owned by the reader
-	internal bool        // see ServeInternal; set before the goroutines start
+	internal bool
 
 	mu            sync.Mutex
 	queue         []request
@@ -39,9 +39,9 @@ type conn struct {
 	sending       int  // number of bytes that the writer is sending
 	closeWhenSent bool // close the connection after everything is sent
 
-	canRead   chan struct{} // wakes the reader when there is room in queue
-	hasOutput chan struct{} // wakes the writer when there is output
-	ended     chan struct{} // closed when the connection is closed
+	canRead   chan struct{}
+	hasOutput chan struct{}
+	ended     chan struct{}
 	once      sync.Once
 
 	session  atomic.Pointer[session] // set by the loop; the reader restarts its timeout at each request
@@ -54,7 +54,7 @@ type conn struct {
 	stagedEventBytes int  // number of bytes in staged that are events
 	closing          bool // no more requests are served
 	disconnected     bool // reader and writer have ended
-	handshakeDone    bool // the connect request has been served
+	handshakeDone    bool
 	identities       []identity
 	watched          map[string]struct{}
 	watchBytes       int
@@ -94,12 +94,10 @@ const (
 	inboundBytes  = 1 << 20 // requests that are not served yet; the last frame can exceed it
 	outboundBytes = 1 << 20 // responses that are not sent yet; the last response can exceed it
 	eventBacklog  = 8 << 20 // unread watch events; a client that exceeds it is disconnected
-	// externalDivisor reduces these limits for external connections, because there may be many. A connection is internal
-	// if it comes from the process that embeds the server.
+	// externalDivisor reduces these limits for external connections, because there may be many.
 	externalDivisor = 8
 )
 
-// limit returns a limit for this connection.
 func (c *conn) limit(bound int) int {
 	if c.internal {
 		return bound

@@ -9,14 +9,12 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// This file has the goroutine that reads the requests of one client, and queues them for the server's loop.
-
 // request is a decoded frame, or a four-letter word: one of ZooKeeper's text commands, such as "ruok".
 type request struct {
 	header         zkproto.RequestHeader
 	body           zkproto.Record
-	malformed      bool     // the body could not be decoded
-	fourLetterWord string   // set if the client has sent a four-letter word instead of a frame
+	malformed      bool
+	fourLetterWord string
 	auth           saslStep // for a SASL request: the result, which the reading goroutine has computed already
 	size           int
 	at             time.Time
@@ -46,7 +44,7 @@ func (c *conn) read() {
 			return
 		}
 		if s := c.session.Load(); s != nil {
-			s.touch(c.clock.now()) // restarts the session's timeout
+			s.touch(c.clock.now())
 		}
 		r, err := c.decode(frame)
 		if err != nil {

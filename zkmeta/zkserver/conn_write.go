@@ -32,10 +32,9 @@ func (c *conn) flush(finish bool) bool {
 	return true
 }
 
-// write sends the output until the connection ends.
 func (c *conn) write() {
 	defer c.close()
-	var spare []byte // the buffer of the previous write, for reuse
+	var spare []byte
 	for {
 		batch, closeWhenSent := c.takeOutput(spare)
 		if len(batch) == 0 {
@@ -59,7 +58,7 @@ func (c *conn) write() {
 		}
 		spare = batch
 		if cap(spare) > c.limit(outboundBytes) {
-			spare = nil // do not keep a large buffer
+			spare = nil
 		}
 		if resumed := c.recordSent(); resumed {
 			c.inbox.putReady(c)

@@ -5,11 +5,9 @@ import (
 	"time"
 )
 
-// roomCheckInterval is how often a full store is asked whether it has room again.
 const roomCheckInterval = time.Second
 
-// revertToStore is called after a commit that failed because the disk is full. The server's loop applies requests in memory
-// first, and holds back ("stages") their responses and watch events until the commit. So the memory is now ahead of the store, and
+// revertToStore is called after a commit that failed because the disk is full. The memory is then ahead of the store, so
 // revertToStore loads it from the store again. Connections with staged output are closed without that output, so their clients
 // know that the results are unknown. Other connections continue, with their watches.
 //

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// This file ends silent sessions, and deletes empty container nodes. It runs in the loop, the goroutine that owns the server's state.
-// Points in time are time.Durations since the start of the server.
+// This file ends silent sessions, and deletes empty container nodes.
 
 // expireIfDue ends the sessions and containers whose time has come. The loop calls it in each round.
 func (l *loop) expireIfDue() {
@@ -27,7 +26,7 @@ func (l *loop) expireIfDue() {
 // planNextCheck computes when expire and reapContainers have to run next. A request in the meantime can postpone
 // its session's deadline. The check then runs earlier than necessary, which is harmless.
 func (l *loop) planNextCheck() {
-	l.nextCheck = l.clock.now() + time.Hour // if nothing is due
+	l.nextCheck = l.clock.now() + time.Hour
 	for _, s := range l.sessions {
 		l.nextCheck = min(l.nextCheck, s.deadline())
 	}

@@ -8,8 +8,7 @@ import (
 )
 
 // "Four-letter words" are ZooKeeper's commands for monitoring. A tool sends one, such as ruok, as plain text on a new connection, and
-// gets a text back. The formats here are ZooKeeper's, because tools parse them. The responses are made by the loop, the one goroutine
-// that owns the server's state.
+// gets a text back. The formats here are ZooKeeper's, because tools parse them.
 
 // ProtocolVersion is the ZooKeeper release whose behaviour the server implements. The
 // four-letter words report it.
@@ -38,7 +37,6 @@ type stats struct {
 	min, max, sum  time.Duration // latency of requests, from arrival to response
 }
 
-// record counts a request whose latency was d.
 func (s *stats) record(d time.Duration) {
 	if s.received == 0 || d < s.min {
 		s.min = d
@@ -60,7 +58,7 @@ func (l *loop) fourLetterResponse(w string) string {
 	switch w {
 	case "ruok":
 		return "imok"
-	case "isro": // "is read-only?"
+	case "isro":
 		return "rw"
 	case "envi":
 		// kazoo, the client for Python, reads the version from this response. ZooKeeper's lines about Java are left out.
@@ -73,7 +71,6 @@ func (l *loop) fourLetterResponse(w string) string {
 	return w + " is not executed because it is not in the whitelist.\n"
 }
 
-// connectedSessions returns the sessions that have a connection.
 func (l *loop) connectedSessions() []*session {
 	var out []*session
 	for _, s := range l.sessions {

@@ -6,12 +6,12 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// inbox passes connections to the server's loop, which serves all requests: those with requests, and those that were closed.
+// inbox passes connections to the loop: those with requests, and those that were closed.
 type inbox struct {
 	mu           sync.Mutex
 	ready        []*conn
 	disconnected []*conn
-	wake         chan struct{} // holds at most one signal
+	wake         chan struct{}
 }
 
 func (in *inbox) putReady(c *conn) { in.put(&in.ready, c) }
@@ -25,7 +25,6 @@ func (in *inbox) put(list *[]*conn, c *conn) {
 	async.Signal(in.wake)
 }
 
-// take moves the connections from the inbox to the two slices.
 func (in *inbox) take(ready, disconnected []*conn) ([]*conn, []*conn) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

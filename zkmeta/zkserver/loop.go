@@ -26,9 +26,8 @@ func (c clock) now() time.Duration { return time.Since(c.start) }
 // loop holds the state of the ZooKeeper server. The method load fills it. From then on, only the goroutine in the method run
 // uses it. Other goroutines only add connections to the inbox.
 //
-// In each round the loop serves the waiting requests in memory. It "stages" the responses and watch
-// events: it appends them to their connections in order, but does not send them yet. Then it stores all
-// changes with one commit, and after that sends the output. This has three effects:
+// In each round the loop serves the waiting requests in memory. It stages the responses and watch events in order. Then it
+// stores all changes with one commit, and after that sends the output. This has three effects:
 //
 //   - A client never sees a change that could still be lost.
 //   - Each connection gets the events of a change before any response that could show the
@@ -45,7 +44,7 @@ type loop struct {
 	inbox *inbox
 	clock clock
 
-	refusals loglimit.Limit // limits the log messages about clients that are refused or disconnected
+	refusals loglimit.Limit
 
 	tree     *tree
 	sessions map[int64]*session
@@ -54,11 +53,11 @@ type loop struct {
 
 	storedZxid         int64 // of the last commit; nothingStored before the first one
 	dirtySessions      map[int64]struct{}
-	watchEvents        []watchEvent  // of the current transaction
-	stagedConns        []*conn       // connections with staged output, or to be closed
-	served             int           // requests since the last commit
-	nextContainerCheck time.Duration // when to delete the container nodes that have lost their last child
-	nextCheck          time.Duration // when to look for expired sessions and containers
+	watchEvents        []watchEvent // of the current transaction
+	stagedConns        []*conn      // connections with staged output, or to be closed
+	served             int          // requests since the last commit
+	nextContainerCheck time.Duration
+	nextCheck          time.Duration
 	full               bool          // the disk is full: changes are rejected
 	nextRoomCheck      time.Duration // while the disk is full: when to check whether it has room again
 	stats              stats
@@ -75,11 +74,10 @@ func newLoop(cfg Config, store Store, in *inbox) *loop {
 	}
 }
 
-// run serves requests until stop is closed or the store fails.
 func (l *loop) run(stop <-chan struct{}) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var ready, disconnected []*conn // the connections that have requests, and those that were closed
+	var ready, disconnected []*conn
 	l.nextContainerCheck = l.clock.now() + containerInterval
 	l.planNextCheck()
 	for {
@@ -153,9 +151,9 @@ func (l *loop) serveTurn(c *conn) bool {
 		}
 		l.served++
 		if c.closing {
-			continue // discard the request
+			continue
 		}
-		if r.fourLetterWord != "" { // a monitoring command such as "ruok", after which the connection is closed
+		if r.fourLetterWord != "" {
 			l.stage(c, func(b []byte) []byte { return append(b, l.fourLetterResponse(r.fourLetterWord)...) })
 			c.closing = true
 			continue

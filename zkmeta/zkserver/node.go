@@ -10,8 +10,8 @@ import (
 // containerOwner is the owner of a container: a node that is deleted after its last child.
 const containerOwner int64 = -1 << 63
 
-// nodeState contains the fields of a node except its children. A multi request (ZooKeeper's transaction) keeps a shallow
-// copy of it for a rollback. So a change must replace data and acl, and must not modify them in place.
+// nodeState contains the fields of a node except its children. A multi keeps a shallow copy of it for a rollback. So a change
+// must replace data and acl, and must not modify them in place.
 type nodeState struct {
 	czxid, mzxid, pzxid int64 // the transactions that created the node, last changed its data, and last changed its children
 	ctime, mtime        int64 // milliseconds since 1970
@@ -47,13 +47,11 @@ func (n *node) stat() zkproto.Stat {
 	return s
 }
 
-// addChild adds the name of a new child.
 func (n *node) addChild(name string) {
 	at, _ := slices.BinarySearch(n.children, name)
 	n.children = slices.Insert(n.children, at, name)
 }
 
-// removeChild removes the name of a child.
 func (n *node) removeChild(name string) {
 	at, _ := slices.BinarySearch(n.children, name)
 	n.children = slices.Delete(n.children, at, at+1)

@@ -4,8 +4,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// This file has what the server's loop does to connections: it sends them output, and closes them. A client must not see a change that
-// could still be lost. So the loop first "stages" all output in c.staged. After it has committed the changes, it calls flush.
+// This file has what the server's loop does to connections: it sends them output, and closes them.
 
 // respond stages the response to a request. If err is not nil, the response contains only the error
 // code.
@@ -35,12 +34,11 @@ func (l *loop) markStaged(c *conn) {
 	}
 }
 
-// flush sends the staged output.
 func (l *loop) flush() {
 	for i, c := range l.stagedConns {
 		c.hasStaged = false
 		l.stagedConns[i] = nil
-		accepted := c.flush(c.closing) // if c.closing is set, the connection is closed after this output
+		accepted := c.flush(c.closing)
 		if !accepted {
 			l.log.Warn("zkserver: disconnecting a client that does not read its events", "client", c.nc.RemoteAddr().String())
 			l.drop(c)
@@ -49,7 +47,6 @@ func (l *loop) flush() {
 	l.stagedConns = l.stagedConns[:0]
 }
 
-// closeWhenSent closes a connection after its staged output is sent.
 func (l *loop) closeWhenSent(c *conn) {
 	l.markStaged(c)
 	c.closing = true
@@ -63,8 +60,7 @@ func (l *loop) drop(c *conn) {
 	l.detach(c)
 }
 
-// dropLargestWatcher closes the external connection whose watches take the most memory. A connection is external unless it comes
-// from the process that embeds the server.
+// dropLargestWatcher closes the external connection whose watches take the most memory.
 func (l *loop) dropLargestWatcher() {
 	var most *conn
 	for _, s := range l.sessions {

@@ -5,12 +5,12 @@ import (
 	"fmt"
 )
 
-// This file loads the server's state from the store, and stores its changes. A zxid is the number of a transaction.
+// This file loads the server's state from the store, and stores its changes.
 
 const (
-	metaFormat = "format" // the key in BucketMeta for the store's format
-	metaZxid   = "zxid"   // the key for the last transaction
-	format     = 1        // the only format that this server supports
+	metaFormat = "format"
+	metaZxid   = "zxid"
+	format     = 1 // the only format that this server supports
 )
 
 // nothingStored is loop.storedZxid before the first commit to a new store. All real zxids are higher.
@@ -23,7 +23,7 @@ func (l *loop) load() error {
 		return err
 	}
 	l.storedZxid = l.zxid
-	if storedFormat == 0 && len(nodes) == 0 && len(l.sessions) == 0 { // the store is new
+	if storedFormat == 0 && len(nodes) == 0 && len(l.sessions) == 0 {
 		l.tree.createInitialNodes()
 		l.storedZxid = nothingStored
 		return l.commit()
@@ -79,7 +79,6 @@ func (l *loop) readStore() (nodes map[string]*node, storedFormat int64, err erro
 	return nodes, storedFormat, err
 }
 
-// commit stores all changes since the last commit.
 func (l *loop) commit() error {
 	changes := l.tree.takeChanges()
 	for id := range l.dirtySessions {

@@ -8,9 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// This file serves the requests that only read. Its methods run in the loop, the one goroutine that owns the tree of nodes.
+// This file serves the requests that only read.
 
-// nodeFor returns a node if the client has at least one of the permissions in perm on it.
 func (l *loop) nodeFor(c *conn, path string, perm int32) (*node, error) {
 	n := l.tree.get(path)
 	if n == nil {
@@ -33,9 +32,9 @@ func (l *loop) read(c *conn, op zkproto.Op, r *zkproto.PathWatchRequest) (zkprot
 	waitsForCreation := op == zkproto.OpExists && err == zkproto.ErrNoNode
 	if r.Watch && (err == nil || waitsForCreation) {
 		if op == zkproto.OpGetChildren || op == zkproto.OpGetChildren2 {
-			l.watches.add(c, r.Path, childOnce) // fires once, when the list of children changes
+			l.watches.add(c, r.Path, childOnce)
 		} else {
-			l.watches.add(c, r.Path, dataOnce) // fires once, when the node itself changes
+			l.watches.add(c, r.Path, dataOnce)
 		}
 	}
 	if err != nil {
@@ -98,7 +97,7 @@ func (l *loop) multiRead(c *conn, r *zkproto.MultiRequest) (zkproto.Record, erro
 			size += len(b.Data)
 		case *zkproto.GetChildrenResponse:
 			for _, name := range b.Children {
-				size += 4 + len(name) // with the length field
+				size += 4 + len(name)
 			}
 		}
 		if size > maxResponseBytes {

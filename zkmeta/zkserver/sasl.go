@@ -13,14 +13,14 @@ type saslStep struct {
 	err      error
 }
 
-// authenticate passes a client's token to the SASL mechanism. It runs in the goroutine that reads the connection. The server's
-// loop, which serves all connections, thus does not wait for cryptography, and gets only the result (see respondToSASL).
-// Like ZooKeeper, a server without SASL users responds with a null token.
+// authenticate passes a client's token to the SASL mechanism. It runs in the goroutine that reads the connection. The loop thus
+// does not wait for cryptography, and gets only the result (see respondToSASL). Like ZooKeeper, a server without SASL users
+// responds with a null token.
 func (c *conn) authenticate(token []byte) saslStep {
 	if c.cfg.SASL == nil {
 		return saslStep{}
 	}
-	if c.auth == nil { // this token begins an authentication
+	if c.auth == nil {
 		c.auth = c.cfg.SASL()
 	}
 	response, done, err := c.auth.Step(token)

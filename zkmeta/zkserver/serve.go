@@ -8,12 +8,10 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// This file dispatches the requests of ZooKeeper clients. It runs in the loop, the one goroutine that owns the server's state.
-// A response has two numbers: the xid is the client's number of the request, and the zxid is the number of the
-// server's latest transaction. The arguments of l.respond are the connection, the xid, the zxid, the body and the error.
+// This file dispatches the requests of ZooKeeper clients. In a response, the xid is the client's number of the request, and the
+// zxid is that of the server's latest transaction.
 
-// maxResponseBytes limits the response to a multiRead. A small request can read the same large
-// node many times.
+// maxResponseBytes limits the response to a multiRead.
 const maxResponseBytes = 16 << 20
 
 // errorCode returns the ZooKeeper error code in err, or ErrSystem if it has none.
@@ -37,7 +35,6 @@ func (l *loop) serve(c *conn, r request) {
 		return
 	}
 	xid := r.header.XID
-	// An internal connection comes from the process that embeds this server.
 	mustAuthenticate := l.cfg.RequireSASL && !c.internal && !c.authenticated()
 	isAuthentication := r.header.Op == zkproto.OpSASL || r.header.Op == zkproto.OpAuth
 	if mustAuthenticate && !isAuthentication {
@@ -122,13 +119,13 @@ func (l *loop) perform(c *conn, s *session, r request) (zkproto.Record, error) {
 			}
 			return &zkproto.GetAllChildrenNumberResponse{Total: int32(l.tree.descendants(req.Path))}, nil
 		}
-		return l.getACL(c, req.Path) // the only other operation with this body
+		return l.getACL(c, req.Path)
 	case *zkproto.MultiRequest:
 		if op == zkproto.OpMultiRead {
 			return l.multiRead(c, req)
 		}
 		return l.multi(c, req)
-	case *zkproto.SetWatchesRequest: // a client restores its watches after it has reconnected
+	case *zkproto.SetWatchesRequest:
 		l.setWatches(c, req)
 		return nil, nil
 	case *zkproto.SetWatches2Request:
@@ -173,6 +170,5 @@ func (l *loop) perform(c *conn, s *session, r request) (zkproto.Record, error) {
 	if op == zkproto.OpCheck {
 		return nil, l.check(c, r.body.(*zkproto.CheckVersionRequest))
 	}
-	// All remaining operations change nodes.
 	return l.transact(func() (zkproto.Record, error) { return l.write(c, op, r.body) })
 }

@@ -1,18 +1,18 @@
-// Package zkserver is an embedded ZooKeeper server with one node. It has the znodes,
-// sessions, watches and errors of Apache ZooKeeper 3.8, and ZooKeeper's client protocol.
-// Its data is in one file or in memory.
+// Package zkserver is an embedded ZooKeeper server with one node. It has the znodes, sessions, watches and errors of Apache
+// ZooKeeper 3.8, and ZooKeeper's client protocol. Its data is in one file or in memory.
 //
-// A broker without a configured ZooKeeper runs this server inside its own process, and
-// connects to it with the same client as to any ZooKeeper. So there is only one way to
-// store metadata, and the same tests run on both servers. ZooKeeper's tools can read the
-// data if the broker's property gracchus.zookeeper.listen is set.
+// A broker without a configured ZooKeeper runs this server inside its own process, and connects to it with the same client as
+// to any ZooKeeper. So there is only one way to store metadata, and the same tests run on both servers. ZooKeeper's tools can
+// read the data if the broker's property gracchus.zookeeper.listen is set.
 //
-// One goroutine, the loop, owns all state and serves one request after the other (loop.go).
-// It serves all waiting requests from memory, stores their changes with one commit, and
-// only then sends responses and watch events. So a client never sees a change that a crash
-// could undo, and a hundred waiting writers share one fsync. Each connection has a
-// goroutine that reads and one that writes (conn.go), so a slow client delays no other
-// client.
+// One goroutine, the loop, owns all state and serves one request after the other (loop.go). It serves all waiting requests from
+// memory, and stages their responses and watch events: it appends them to their connections, but does not send them yet. It
+// stores the changes with one commit, and only then sends the staged output. So a client never sees a change that a crash could
+// undo, and a hundred waiting writers share one fsync. Each connection has a goroutine that reads and one that writes
+// (conn.go), so a slow client delays no other client.
+//
+// A connection is internal if it comes from the process that embeds the server, and external otherwise. A zxid is the number of
+// a transaction. Points in time are time.Durations since the start of the server.
 package zkserver
 
 import (
@@ -48,9 +48,9 @@ type Server struct {
 
 	refusals loglimit.Limit // limits the log lines about refused connections
 
-	stop    chan struct{} // closed by Stop
-	done    chan struct{} // closed when the loop has ended
-	failure error         // why the loop ended by itself; read it after done is closed
+	stop    chan struct{}
+	done    chan struct{}
+	failure error // why the loop ended by itself; read it after done is closed
 	wg      sync.WaitGroup
 }
 
@@ -112,7 +112,7 @@ func (s *Server) closeAll() {
 // returns when all goroutines have ended, or returns ctx's error.
 func (s *Server) Stop(ctx context.Context) error {
 	s.mu.Lock()
-	stillOpen := !s.stopped // neither an earlier Stop nor the end of the loop has called closeAll
+	stillOpen := !s.stopped
 	if !async.IsClosed(s.stop) {
 		close(s.stop)
 		if !s.started {

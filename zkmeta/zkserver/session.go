@@ -14,10 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// "The loop" is the goroutine that owns the server's state. It serves requests in memory, stores the changes (for example the
-// sessions in dirtySessions), and only then sends the responses that it has staged. Points in time are time.Durations since
-// the start of the server. A zxid is the number of a transaction.
-
 // A session's id is sessionBase plus the zxid of the transaction that created it. Zxids are
 // durable and never reused, so session ids are unique, also after a restart. sessionBase makes the top byte of an id 1.
 // In ZooKeeper that byte is the server's number, and 1 is an ordinary one (0x80 and 0xff have special meanings).
@@ -38,7 +34,6 @@ type session struct {
 	extendedAt time.Duration
 }
 
-// touch records that the client has sent something.
 func (s *session) touch(now time.Duration) { s.lastHeard.Store(int64(now)) }
 
 func (s *session) deadline() time.Duration { return time.Duration(s.lastHeard.Load()) + s.timeout }
@@ -97,7 +92,7 @@ func (l *loop) connect(c *conn, r *zkproto.ConnectRequest) {
 		return
 	}
 	s.touch(l.clock.now())
-	l.nextCheck = min(l.nextCheck, s.deadline()) // when the loop looks for expired sessions
+	l.nextCheck = min(l.nextCheck, s.deadline())
 	s.conn = c
 	c.session.Store(s)
 	l.respondToConnect(c, r, &zkproto.ConnectResponse{
@@ -116,7 +111,7 @@ func (l *loop) createSession(c *conn, timeout time.Duration) *session {
 		}
 		return nil
 	}
-	if !l.acceptsWrites() { // the disk is full, so the session could not be stored
+	if !l.acceptsWrites() {
 		return nil
 	}
 	l.zxid++

@@ -80,7 +80,7 @@ func (s *BoltStore) preallocate() bool {
 	if used+minPreallocated <= s.allocated {
 		return true
 	}
-	size := (used + minPreallocated + growStep - 1) / growStep * growStep // rounded up to a multiple of growStep
+	size := (used + minPreallocated + growStep - 1) / growStep * growStep
 	if err := s.file.Allocate(size); err != nil {
 		return false
 	}

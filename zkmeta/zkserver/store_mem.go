@@ -2,8 +2,8 @@ package zkserver
 
 import "sync"
 
-// MemStore is a Store, which keeps a server's state across restarts, in memory. After a server has stopped, a second server can use
-// the same store. It sees the committed changes, as after a restart.
+// MemStore is a Store in memory. After a server has stopped, a second server can use the same store. It sees the committed changes,
+// as after a restart.
 type MemStore struct {
 	mu      sync.Mutex
 	entries map[memKey][]byte

@@ -4,13 +4,12 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// This file runs the server's transactions. Each increments l.zxid, the number of the latest transaction, and decrements it again after
-// an error. So, unlike in ZooKeeper, a failed request uses no zxid. The operations collect their events in l.watchEvents, and the
-// watches fire only when the whole transaction has succeeded.
+// This file runs the server's transactions. Each increments l.zxid and decrements it again after an error. So, unlike in ZooKeeper, a
+// failed request uses no zxid. The operations collect their events in l.watchEvents, and the watches fire only when the whole
+// transaction has succeeded.
 
-// transact runs f as one transaction.
 func (l *loop) transact(f func() (zkproto.Record, error)) (zkproto.Record, error) {
-	if !l.acceptsWrites() { // the disk is full
+	if !l.acceptsWrites() {
 		return nil, zkproto.ErrQuotaExceeded
 	}
 	l.zxid++
@@ -33,7 +32,7 @@ func (l *loop) multi(c *conn, r *zkproto.MultiRequest) (zkproto.Record, error) {
 			if !req.Mode.Valid() {
 				return nil, zkproto.ErrMarshalling
 			}
-		case *zkproto.PathWatchRequest: // the body of a read, such as getData
+		case *zkproto.PathWatchRequest:
 			return nil, zkproto.ErrMarshalling
 		}
 	}

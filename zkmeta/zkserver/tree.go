@@ -12,13 +12,13 @@ import (
 
 // tree holds the znodes in memory.
 //
-// One goroutine, the server's loop, owns it, so there are no locks. Changes apply in memory at once. The field dirty has the paths
-// that the next commit must write to the store; no client gets the result of a change before that commit. While
-// a multi (a transaction of several operations) runs, multiChanges records its changes for a rollback.
+// The loop owns it, so there are no locks. Changes apply in memory at once. The field dirty has the paths that the next commit
+// must write to the store; no client gets the result of a change before that commit. While a multi runs, multiChanges records its
+// changes for a rollback.
 type tree struct {
 	nodes      map[string]*node
 	ephemerals map[int64]map[string]struct{} // paths by session id
-	containers map[string]struct{}           // paths of container nodes, which are deleted once their last child is gone
+	containers map[string]struct{}
 	dirty      map[string]struct{}
 	dirtyBytes int // approximate size of the next commit
 
@@ -88,13 +88,11 @@ func (t *tree) descendants(path string) (n int) {
 // storedNodeOverhead estimates the bytes that a stored node takes besides its path and its data.
 const storedNodeOverhead = 128
 
-// markDirty records that the node must be stored.
 func (t *tree) markDirty(path string, n *node) {
 	t.dirty[path] = struct{}{}
 	t.dirtyBytes += storedNodeOverhead + len(path) + len(n.data)
 }
 
-// change changes the node's state with f.
 func (t *tree) change(path string, n *node, f func(*nodeState)) {
 	if t.inMulti {
 		t.multiChanges = append(t.multiChanges, multiChange{path: path, node: n, state: n.nodeState, kind: nodeChanged})
@@ -114,7 +112,6 @@ func (t *tree) add(path string, n *node) {
 	t.markDirty(path, n)
 }
 
-// remove removes a node without children.
 func (t *tree) remove(path string, n *node) {
 	if t.inMulti {
 		t.multiChanges = append(t.multiChanges, multiChange{path: path, node: n, kind: nodeRemoved})
@@ -144,7 +141,6 @@ func (t *tree) link(path string, n *node) {
 	}
 }
 
-// unlink is the reverse of link.
 func (t *tree) unlink(path string, n *node) {
 	parentPath, name, _ := splitPath(path)
 	t.nodes[parentPath].removeChild(name)
@@ -183,7 +179,7 @@ func (t *tree) rollbackMulti() {
 		}
 	}
 	clear(t.multiChanges)
-	t.commitMulti() // ends the multi, which has no changes left
+	t.commitMulti()
 }
 
 // takeChanges returns the changes that must be stored, and clears them. A change without a value deletes the node.
@@ -200,7 +196,6 @@ func (t *tree) takeChanges() (changes []Change) {
 	return changes
 }
 
-// restore fills an empty tree with stored nodes.
 func (t *tree) restore(stored map[string]*node) error {
 	for _, path := range slices.Sorted(maps.Keys(stored)) { // parents come before their children
 		if path != "/" {

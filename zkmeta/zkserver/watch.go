@@ -113,7 +113,7 @@ func (w *watchTable) trigger(path string, kind watchBits, event zkproto.EventTyp
 		firing &^= recursive
 	}
 	hit := w.addWatchers(nil, path, firing)
-	for c := range hit { // one-shot watches end when they fire
+	for c := range hit {
 		w.remove(c, path, kind&(dataOnce|childOnce))
 	}
 	if w.recursive > 0 && firing&recursive != 0 {

@@ -2,8 +2,7 @@ package zkserver
 
 import "github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 
-// This file sends watch events, and serves the requests that set watches. It runs in the loop, the goroutine that owns the server's state.
-// An event is not sent at once. It is "staged": appended to its connection's buffer c.staged, which is sent when the change is durable.
+// This file sends watch events, and serves the requests that set watches.
 
 // watchEvent is a change of the tree. Its watches fire after the whole transaction has been
 // applied. The ACLs are those at the time of the change: clients that may not read the node
@@ -15,7 +14,6 @@ type watchEvent struct {
 	parentACL []zkproto.ACL
 }
 
-// fireWatches stages the events of a change for all connections that watch it.
 func (l *loop) fireWatches(change watchEvent) {
 	var nobody map[*conn]struct{}
 	dataWatchers := l.watches.trigger(change.path, dataWatches, change.event)
@@ -98,7 +96,6 @@ func (l *loop) addWatch(c *conn, path string, mode zkproto.AddWatchMode) error {
 	return nil
 }
 
-// watcherBits converts the watcher type in a request that checks or removes watches.
 func watcherBits(t zkproto.WatcherType) (watchBits, error) {
 	switch t {
 	case zkproto.WatcherChildren:

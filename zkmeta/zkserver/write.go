@@ -10,13 +10,8 @@ import (
 )
 
 // This file has the operations that change the tree. Each runs within a transaction, whose number is l.zxid. It first makes all checks,
-// and then changes the tree. The order of the checks is ZooKeeper's, because it determines which error a client gets. The operations
-// collect their events in l.watchEvents, and the watches fire only when the whole transaction has succeeded.
-//
-// The fields of a node are ZooKeeper's: czxid, mzxid and pzxid are the transactions of its creation, of the last change of its
-// data, and of the last change of its list of children. aversion is the version of its ACL.
+// and then changes the tree. The order of the checks is ZooKeeper's, because it determines which error a client gets.
 
-// write serves one write, alone or as part of a multi.
 func (l *loop) write(c *conn, op zkproto.Op, body zkproto.Record) (zkproto.Record, error) {
 	switch r := body.(type) {
 	case *zkproto.CreateRequest:
@@ -51,7 +46,7 @@ func (l *loop) create(c *conn, op zkproto.Op, r *zkproto.CreateRequest) (zkproto
 	if !ok {
 		return nil, zkproto.ErrBadArguments
 	}
-	acl, err := l.fixACL(r.ACL, c.identities) // checks the ACL, and brings it into the form that is stored
+	acl, err := l.fixACL(r.ACL, c.identities)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +115,6 @@ func (l *loop) delete(c *conn, r *zkproto.DeleteRequest) error {
 	return nil
 }
 
-// removeNode deletes a node that has no children.
 func (l *loop) removeNode(path string, n *node) {
 	parentPath, _, _ := splitPath(path)
 	parent := l.tree.get(parentPath)

@@ -59,7 +59,7 @@ func ParseTemplate(re *regexp.Regexp, text string) (Template, error) {
 			b.WriteByte(text[i])
 		case i+1 == len(text) || !isDigit(text[i+1]):
 			return t, fmt.Errorf("the replacement %q has a $ without the number of a group; write \\$ for the character", text)
-		default: // $ and the number of a group
+		default:
 			group, digits := groupNumber(text[i+1:], re.NumSubexp())
 			i += digits
 			if group > re.NumSubexp() {
@@ -117,8 +117,8 @@ func (t Template) expandEmptyMatchAt(b *strings.Builder, text string, position i
 	_, charSize := utf8.DecodeLastRuneInString(text[:position])
 	tested := text[position-charSize:]
 	match := t.matchAfterChar.FindStringSubmatchIndex(tested)
-	if match != nil && match[1] == charSize { // it has matched nothing but that character
-		match[0] = charSize // that character is not part of $0
+	if match != nil && match[1] == charSize {
+		match[0] = charSize
 		t.expand(b, tested, match)
 	}
 }

@@ -21,7 +21,6 @@ const (
 	formAddress   = 7
 )
 
-// nameConstraints is the extension of a CA.
 type nameConstraints struct {
 	Permitted []subtree `asn1:"optional,tag:0"`
 	Excluded  []subtree `asn1:"optional,tag:1"`
@@ -153,7 +152,6 @@ func directoryNames(subtrees []subtree) (names [][]byte) {
 	return names
 }
 
-// checkName checks a name against the subtrees of its form.
 func checkName[T any](name string, permitted, excluded []T, contains func(T) bool) error {
 	if slices.ContainsFunc(excluded, contains) {
 		return fmt.Errorf("%q is excluded", name)

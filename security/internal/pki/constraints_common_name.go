@@ -13,7 +13,6 @@ import (
 // alternative names. But a certificate can also have such names in its subject.
 
 var (
-	// hostName matches labels of letters, digits and hyphens, with dots between them.
 	hostName = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9-]*(\.[A-Za-z0-9][A-Za-z0-9-]*)*$`)
 	oidEmail = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 9, 1}
 )

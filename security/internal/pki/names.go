@@ -73,7 +73,6 @@ func (a attribute) text() string {
 	return keyword + "=" + escape(string(a.Value.Bytes))
 }
 
-// isText reports whether the value has one of the types that Java shows as text.
 func (a attribute) isText() bool {
 	switch a.Value.Tag {
 	case asn1.TagPrintableString, asn1.TagT61String, asn1.TagIA5String, asn1.TagGeneralString, asn1.TagBMPString, asn1.TagUTF8String:
@@ -87,7 +86,6 @@ func (a attribute) isText() bool {
 func escape(value string) string {
 	var b strings.Builder
 	isSpace := func(r rune) bool { return r == ' ' || r == '\r' }
-	// value[begin:end] is the value without the spaces at both ends.
 	inner := strings.TrimFunc(value, isSpace)
 	begin := len(value) - len(strings.TrimLeftFunc(value, isSpace))
 	end := begin + len(inner)

@@ -70,7 +70,7 @@ func withoutPrintableStrings(der []byte) []byte {
 		if err != nil {
 			continue
 		}
-		for _, attributes := range name { // a name is a list of sets of attributes, such as CN=broker
+		for _, attributes := range name {
 			for _, a := range attributes {
 				// FullBytes points into der and begins with the ASN.1 tag, so this changes der in place.
 				if tag := &a.Value.FullBytes[0]; *tag == asn1.TagPrintableString {

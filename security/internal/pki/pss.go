@@ -23,7 +23,7 @@ const maxRSABits = 8192
 
 // pssPublicKey returns the key of a certificate if it is an RSA-PSS key, and otherwise nil.
 func pssPublicKey(c *x509.Certificate) *rsa.PublicKey {
-	if c.PublicKey != nil { // crypto/x509 has parsed the key, so it is of another kind
+	if c.PublicKey != nil {
 		return nil
 	}
 	var info struct {
@@ -40,7 +40,6 @@ func pssPublicKey(c *x509.Certificate) *rsa.PublicKey {
 	return key
 }
 
-// pssHashes has the supported hash functions, by object identifier.
 var pssHashes = map[string]crypto.Hash{
 	"2.16.840.1.101.3.4.2.1": crypto.SHA256, "2.16.840.1.101.3.4.2.2": crypto.SHA384, "2.16.840.1.101.3.4.2.3": crypto.SHA512,
 }

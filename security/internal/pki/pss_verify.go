@@ -59,7 +59,6 @@ func signWithNewKey(c *x509.Certificate) (ed25519.PublicKey, error) {
 	return public, nil
 }
 
-// copyWithKey returns a copy of a certificate with another public key.
 func copyWithKey(original *x509.Certificate, key ed25519.PublicKey) *x509.Certificate {
 	c := *original
 	c.PublicKey = key

@@ -81,8 +81,6 @@ func (v *Verifier) Verify(sent []*x509.Certificate, role Role) error {
 	}
 	// ExtKeyUsageAny turns off crypto/x509's check of key usages, because checkUsage does that below.
 	options := x509.VerifyOptions{Roots: v.roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
-	// crypto/x509 does not know some RSA-PSS signatures. Verify these here, and replace them in adapted by signatures that it knows.
-	// Their issuers are added to options. An error matters only if no chain is found.
 	pssErr := replacePSSSignatures(adapted, v.anchors, &options)
 	for _, c := range adapted[1:] {
 		options.Intermediates.AddCert(c)
@@ -94,7 +92,7 @@ func (v *Verifier) Verify(sent []*x509.Certificate, role Role) error {
 		}
 		return err
 	}
-	if err := checkConstraints(chains, role); err != nil { // the name constraints of the CAs
+	if err := checkConstraints(chains, role); err != nil {
 		return err
 	}
 	return checkUsage(sent[0], role)

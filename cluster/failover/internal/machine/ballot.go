@@ -8,13 +8,11 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// maxQuorum is the number of votes that make a broker faulty in a large cluster. The brokers form a ring, and each is probed
-// by its neighbours on both sides. maxQuorum is a majority of these neighbours.
+// maxQuorum is the number of votes that make a broker faulty in a large cluster. It is a majority of the neighbours that probe
+// a broker.
 const maxQuorum = neighboursPerSide + 1
 
-// ballot holds the active members, and their votes against each other. A "member" is one registration of a broker that takes
-// part in fail-over. It is "active" until that registration ends or is evicted. A vote says that the voter cannot reach the
-// suspect. A member that reaches too few others votes against itself, with the evidence CutOff.
+// ballot holds the active members, and their votes against each other.
 type ballot struct {
 	active   map[int32]zkmeta.MemberID
 	votes    []standingVote
@@ -47,7 +45,7 @@ func (b *ballot) update(zk *zkmeta.Membership) {
 	var votes []standingVote
 	for _, v := range zk.Votes {
 		if b.isActive(v.Voter) && b.isActive(v.Suspect) {
-			old, _ := b.find(v.Voter, v.Suspect) // a new vote gets the age 0
+			old, _ := b.find(v.Voter, v.Suspect)
 			votes = append(votes, standingVote{Vote: v, age: old.age})
 		}
 	}
@@ -56,7 +54,6 @@ func (b *ballot) update(zk *zkmeta.Membership) {
 	b.allLinks = b.links(anyAge)
 }
 
-// elapse makes all votes older by d.
 func (b *ballot) elapse(d time.Duration) {
 	for i := range b.votes {
 		b.votes[i].age += d
@@ -68,7 +65,6 @@ func (b *ballot) isActive(id zkmeta.MemberID) bool {
 	return ok && active == id
 }
 
-// quorum returns the number of votes that make a broker faulty.
 func (b *ballot) quorum() int { return min(len(b.active)/2+1, maxQuorum) }
 
 func (b *ballot) find(voter, suspect zkmeta.MemberID) (standingVote, bool) {
@@ -83,7 +79,6 @@ func (b *ballot) hasVotesAgainst(id zkmeta.MemberID) bool {
 	return slices.ContainsFunc(b.votes, func(v standingVote) bool { return v.Suspect == id })
 }
 
-// against returns those votes against a member that the function fits accepts.
 func (b *ballot) against(id zkmeta.MemberID, fits func(standingVote) bool) (votes []zkmeta.Vote) {
 	for _, v := range b.votes {
 		if v.Suspect == id && fits(v) {
@@ -101,12 +96,10 @@ func (b *ballot) quorumAgainst(id zkmeta.MemberID, fits func(standingVote) bool)
 	return nil
 }
 
-// hasOutageQuorum reports whether a quorum has voted that it cannot reach a member now.
 func (b *ballot) hasOutageQuorum(id zkmeta.MemberID) bool {
 	return b.quorumAgainst(id, standingVote.isOutage) != nil
 }
 
-// isCutOff reports whether a member has voted against itself, however recently.
 func (b *ballot) isCutOff(id zkmeta.MemberID) bool {
 	const anyAge = 0
 	return b.cutOffVotes(id, anyAge) != nil
@@ -125,7 +118,7 @@ func (b *ballot) links(minAge time.Duration) cluster.Links {
 	// First find the brokers that are themselves the cause of their broken links: those that are cut off, and those with a quorum
 	// against them. Votes of any age count for this.
 	isCause := map[int32]bool{}
-	counts := map[int32]int{} // the number of votes against each broker
+	counts := map[int32]int{}
 	for _, v := range b.votes {
 		counts[v.Suspect.Broker]++
 		if v.Evidence == zkmeta.CutOff || counts[v.Suspect.Broker] >= b.quorum() {
@@ -135,7 +128,7 @@ func (b *ballot) links(minAge time.Duration) cluster.Links {
 	links := cluster.Links{Broken: map[cluster.Link]bool{}, Faulty: map[int32]bool{}}
 	for _, v := range b.votes {
 		switch {
-		case !v.hasStood(minAge): // too young
+		case !v.hasStood(minAge):
 		case isCause[v.Suspect.Broker]:
 			links.Faulty[v.Suspect.Broker] = true
 		case isCause[v.Voter.Broker]: // the voter is to blame, and not the link

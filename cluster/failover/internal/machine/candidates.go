@@ -7,16 +7,13 @@ import (
 )
 
 // This file decides whether another broker would be a better controller than this one.
-//
-// Brokers probe each other. A broker stores a vote against a peer that it cannot reach, and the link between the two then counts as
-// broken. A broker that reaches too few peers is "cut off", and votes against itself instead. m.ballot has the votes of all brokers.
 
 // hasBetterCandidate reports whether a peer has fewer broken links than this broker. A controller must reach all
 // brokers, to tell them which partitions they lead and follow. Only votes that are at least minAge old count.
 func (m *Machine) hasBetterCandidate(minAge time.Duration) bool {
 	links := m.ballot.links(minAge)
 	brokenLinks := func(id int32) int {
-		if links.Faulty[id] { // it is cut off, or a quorum has voted against it
+		if links.Faulty[id] {
 			return math.MaxInt
 		}
 		return links.Count(id)

@@ -1,11 +1,11 @@
 package machine
 
-// A leader needs a "lease" to acknowledge a record that no other replica has: an assurance that nobody is about to replace it.
-// Normally the responses to its probes renew the lease (lease_probes.go). This file decides when the broker reads ZooKeeper instead.
+// Normally the responses to a broker's probes renew its lease (lease_probes.go). This file decides when the broker reads ZooKeeper
+// instead.
 //
 // The Machine does no I/O. It asks its caller for the read by returning a Confirm. The caller checks in ZooKeeper that this broker has
-// not been replaced, and then calls Confirmed. If Confirm.Roles is set, the caller also compares the broker's leaderships (its "roles")
-// with ZooKeeper. "The timeout" is gracchus.failover.timeout.ms.
+// not been replaced, and then calls Confirmed. If Confirm.Roles is set, the caller also compares the broker's leaderships with
+// ZooKeeper.
 
 // readSpacing bounds the load on ZooKeeper while a broker keeps reading its leaderships. If a read takes 100 ms, the next one
 // begins at least readSpacing * 100 ms later.
@@ -31,7 +31,7 @@ func (m *Machine) nextConfirm() Write {
 		pause = m.Interval() / 2
 	}
 	renewalIsDue := probesHaveExpired && now >= l.lastReadAt+pause
-	// The controller may "demote" a broker with broken links: move its leaderships away. Such a broker keeps comparing them.
+	// The controller may demote a broker with broken links. Such a broker keeps comparing its leaderships.
 	mayBeDemoted := m.mayBeDemoted()
 	rolesCheckIsDue := mayBeDemoted && now >= l.lastReadAt+max(m.Timeout()/2, readSpacing*l.lastReadDuration)
 	if renewalIsDue || rolesCheckIsDue {

@@ -7,10 +7,9 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 )
 
-// This file makes the report from which the controller moves leaderships and evicts brokers (deletes their registrations).
+// This file makes the report from which the controller moves leaderships and evicts brokers.
 //
-// Brokers probe each other, and vote against a peer whose probes fail. A broker that reaches too few others casts a "cut-off" vote
-// against itself instead. m.ballot has these votes. A single vote makes one link broken. The report also lists brokers, in three degrees:
+// A single vote makes one link broken. The report also lists brokers, in three degrees:
 //
 //   - Faulty: all its links count as broken. That takes a quorum of votes (a majority, but at most three), or its cut-off vote, or
 //     the controller's own vote that the link to it is down.
@@ -20,8 +19,8 @@ import (
 // minVoteAge returns how old a vote must be before it counts as a broken link. The delay gives further votes time to arrive.
 // In a large cluster, the voter needs one more timeout to find out whether it is cut off itself.
 func (m *Machine) minVoteAge() time.Duration {
-	patience := m.peers.strictPatience() // how long a peer may be silent, allowing for this process's own delays
-	if m.WatchesAll() {                  // the cluster is so small that each broker probes all others
+	patience := m.peers.strictPatience()
+	if m.WatchesAll() {
 		return patience
 	}
 	return patience + m.Timeout()
@@ -31,11 +30,11 @@ func (m *Machine) minVoteAge() time.Duration {
 // false if this broker cannot judge the faults now. The last report then stays in force.
 func (m *Machine) Report() (cluster.LinkReport, bool) {
 	now := m.lastTick
-	wasJustIsolated := now < m.abstainUntil // a moment ago, it reached neither ZooKeeper nor enough brokers
+	wasJustIsolated := now < m.abstainUntil
 	switch {
-	case !m.On() || !m.isController(): // fail-over is off, or another broker is the controller
+	case !m.On() || !m.isController():
 		return cluster.LinkReport{}, true
-	case len(m.ballot.votes) == 0: // there are no faults
+	case len(m.ballot.votes) == 0:
 		return cluster.LinkReport{}, true
 	case wasJustIsolated || !m.peers.reachesMajority(now): // the fault may be this broker's own
 		return cluster.LinkReport{}, false
@@ -45,10 +44,9 @@ func (m *Machine) Report() (cluster.LinkReport, bool) {
 	return m.listFaults(), true
 }
 
-// listFaults makes the report from the votes, and from this broker's own probes.
 func (m *Machine) listFaults() cluster.LinkReport {
 	report := cluster.LinkReport{Links: m.ballot.links(m.minVoteAge()), Unreachable: map[int32]bool{}, Down: map[int32]bool{}}
-	// Add what this broker's own probes show. While there are votes, the controller probes all peers.
+	// While there are votes, the controller probes all peers.
 	for _, p := range m.peers.probed {
 		if m.crashVotes(p) != nil { // p has crashed; actOnVotes evicts it, so the report need not
 			continue

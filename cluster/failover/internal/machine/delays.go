@@ -6,18 +6,16 @@ import "time"
 // overloaded cluster all brokers are late now and then, and a fail-over would give the others even more work. A broker that has
 // recently seen delays (late responses, or late ticks of its own timer) therefore waits longer. That wait is its "patience".
 const (
-	delayFactor = 3                // the patience is this multiple of the longest recent delay
-	maxPatience = 5                // the patience is at most this many timeouts
+	delayFactor = 3
+	maxPatience = 5
 	delayPeriod = 15 * time.Second // a delay counts as recent for one to two periods
 )
 
-// delays holds the longest delay of the current period and of the previous one.
 type delays struct {
-	began             Time // the start of the current period
+	began             Time
 	current, previous time.Duration
 }
 
-// add records a delay. If the current period is over, it first begins the next one.
 func (d *delays) add(now Time, delay, timeout time.Duration) {
 	if now-d.began >= delayPeriod {
 		*d = delays{began: now, previous: d.current}
@@ -27,7 +25,6 @@ func (d *delays) add(now Time, delay, timeout time.Duration) {
 	}
 }
 
-// patience returns how long a peer may be silent after these delays.
 func (d *delays) patience(timeout time.Duration) time.Duration {
 	longestDelay := max(d.current, d.previous)
 	patience := max(timeout, delayFactor*longestDelay)

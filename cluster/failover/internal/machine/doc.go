@@ -6,8 +6,13 @@
 // what to do in ZooKeeper, and [Machine.Report] what the controller must know. A write that fails needs no handling,
 // because Next proposes it again as long as it makes sense.
 //
-// A "member" is a broker that takes part in fail-over. The members form a ring, in which each probes its neighbours. A
-// member whose probes fail stores a "vote" against the suspect in ZooKeeper. "The timeout" is gracchus.failover.timeout.ms.
+// Package failover defines the words of fail-over. This package adds four:
+//
+//   - A broker watches its neighbours, and any peer with which it has had trouble: it probes them all the time, and votes only
+//     against them.
+//   - It suspects a peer that refuses connections, or stays silent for too long.
+//   - A peer is in doubt from a failed probe or a short silence until its next response.
+//   - A link has an interruption when its peer has been in doubt for about one timeout.
 //
 // Read machine.go and inputs.go first. fencing.go has the states of a broker, and writes.go its operations in ZooKeeper.
 //

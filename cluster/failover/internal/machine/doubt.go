@@ -7,12 +7,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file finds the brokers that are "in doubt": they may just have failed, but their partitions have no new leaders yet.
-// Package failover delays metadata responses that would name such a broker as a leader, because the client would then back off.
-//
-// The brokers form a ring. A broker "watches" its neighbours in the ring, and any peer with which it has had trouble: it probes
-// them all the time. If one is silent for the timeout (gracchus.failover.timeout.ms), the watcher stores a vote against it in ZooKeeper.
-// The other brokers learn of the failure from these votes. A quorum of votes lets the cluster replace a broker.
+// This file finds the brokers that are in doubt: they may just have failed, but their partitions have no new leaders yet. Package
+// failover delays metadata responses that would name such a broker as a leader, because the client would then back off.
 
 // maxDoubt is the longest time for which the failure of a broker delays metadata responses. If its partitions have no new
 // leaders by then, they will not get them soon, and waiting is useless.
@@ -50,7 +46,7 @@ func (m *Machine) InDoubt(now Time) (brokers []int32) {
 	}
 	for _, v := range m.ballot.votes {
 		p := m.peers.find(v.Suspect)
-		if p == nil { // the suspect is not a peer of this broker
+		if p == nil {
 			continue
 		}
 		if p.isWatched { // the loop above has judged it by this broker's own probes
@@ -58,7 +54,7 @@ func (m *Machine) InDoubt(now Time) (brokers []int32) {
 		}
 		// The voter may have waited for one timeout before it voted. So one of the two timeouts may be over already.
 		isNew := v.age < limit/2
-		if v.isOutage() && isNew { // isOutage: the voter cannot reach the suspect now
+		if v.isOutage() && isNew {
 			brokers = append(brokers, p.Broker)
 		}
 	}
@@ -75,10 +71,10 @@ func (m *Machine) WatchesAll() bool { return len(m.peers.ring) <= 2*neighboursPe
 func (m *Machine) Round(now, began Time) (pending []zkmeta.MemberID, stale bool) {
 	for _, p := range m.peers.probed {
 		switch {
-		case !p.isNeighbour: // a round probes only neighbours
+		case !p.isNeighbour:
 		case !p.everResponded || p.isInDoubt(): // it has never responded, or has stopped, so the round does not wait for it
 		case p.isMerelySlow(now): // waiting for it would make each request as slow as its link
-		case p.lastAnsweredProbeAt < began: // its latest response is for an earlier probe
+		case p.lastAnsweredProbeAt < began:
 			pending = append(pending, p.MemberID)
 		case p.response&StaleView != 0:
 			stale = true

@@ -4,9 +4,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// The brokers that take part in fail-over ("members") vote against those that they cannot reach, and m.ballot has these votes. A broker
-// that reaches too few others votes against itself: it is "cut off". This file decides when the votes allow an eviction, which deletes
-// a broker's registration before its ZooKeeper session ends. There are two ways:
+// This file decides when the votes allow an eviction. There are two ways:
 //
 //   - A broker that has crashed is evicted directly, by any member that notices it (actOnVotes).
 //   - Any other eviction is only proposed to the controller, which carries it out unless a partition needs the broker (proposedEviction).
@@ -58,7 +56,7 @@ func (m *Machine) mayEvict() bool {
 // proposedEviction returns the eviction to propose to the controller, if any. That takes a quorum, or the peer's cut-off vote.
 // A peer that has lost only its link to the controller is not evicted, because it would register again at once.
 func (m *Machine) proposedEviction(p *peer) (eviction zkmeta.Eviction, ok bool) {
-	if !m.mayEvict() { // no majority of the members would remain
+	if !m.mayEvict() {
 		return zkmeta.Eviction{}, false
 	}
 	if votes := m.outageQuorum(p); votes != nil {

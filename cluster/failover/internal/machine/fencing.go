@@ -1,9 +1,6 @@
 package machine
 
 // This file decides when a broker stops serving clients because others may have replaced it.
-//
-// The brokers that take part in fail-over ("members") probe each other, and vote against a member that is silent for the timeout. Enough
-// votes end that member's registration. After each registration, the controller sends a broker its "roles" in LeaderAndIsr.
 
 // State says whom the broker serves.
 //
@@ -13,7 +10,6 @@ package machine
 // Isolated, Returning and Registered can also change to Fenced. Starting can also change to Registered (see Ready).
 type State int
 
-// The states.
 const (
 	Starting   State = iota // the broker is not ready, and is no member yet
 	Serving                 // it serves clients
@@ -36,7 +32,7 @@ func (m *Machine) State() State { return m.state }
 
 // advance makes the transition that is due, if any. It is called after each input.
 func (m *Machine) advance(now Time) {
-	m.renewLease(now) // the lease says until when this broker may assume that its peers have not replaced it
+	m.renewLease(now)
 	switch m.state {
 	case Serving, Isolated:
 		if m.seesOwnRegistration() {
@@ -53,7 +49,7 @@ func (m *Machine) advance(now Time) {
 			m.state = Returning
 		}
 	case Returning:
-		if m.zkState.Disconnected { // the broker cannot register without ZooKeeper
+		if m.zkState.Disconnected {
 			m.state = Fenced
 		}
 	case Registered:
@@ -67,7 +63,7 @@ func (m *Machine) advance(now Time) {
 
 // isIsolated reports whether the other members may have replaced this broker while it cannot learn of that.
 func (m *Machine) isIsolated() bool {
-	if !m.isMember { // only a member can be replaced by votes
+	if !m.isMember {
 		return false
 	}
 	// If ZooKeeper responds, it would tell this broker of its replacement. So would a peer that responds and is connected to ZooKeeper.
@@ -94,7 +90,6 @@ func (m *Machine) lacksNewsFromZooKeeper() bool {
 	return othersMayHaveIt || (m.state == Isolated && m.lease.lastReadAt < m.isolatedAt)
 }
 
-// isolate makes the broker Isolated, or keeps it so.
 func (m *Machine) isolate(now Time) {
 	if m.state != Isolated {
 		m.isolatedAt = now
@@ -103,7 +98,6 @@ func (m *Machine) isolate(now Time) {
 	m.abstainUntil = now + abstainTimeouts*m.Timeout()
 }
 
-// fence makes a member Fenced, because its registration has ended.
 func (m *Machine) fence() {
 	if !m.isMember || m.state == Fenced || m.state == Returning {
 		return

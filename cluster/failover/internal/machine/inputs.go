@@ -9,15 +9,14 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file feeds one broker's fail-over state machine with the passing of time, and with what was read from ZooKeeper. The brokers that
-// take part ("members") probe each other, and vote against those that they cannot reach. m.peers has the other members, and m.ballot
-// has the votes.
+// This file feeds one broker's fail-over state machine with the passing of time, and with what was read from ZooKeeper. m.peers has the
+// other members, and m.ballot has the votes.
 
 // Tick is what the machine learns at each interval.
 type Tick struct {
-	Timeout   time.Duration // gracchus.failover.timeout.ms
+	Timeout   time.Duration
 	ZooKeeper ZooKeeperState
-	// RolesEpoch is the latest broker epoch for which the controller has sent LeaderAndIsr (the "roles") and the metadata.
+	// RolesEpoch is the latest broker epoch for which the controller has sent the roles and the metadata.
 	RolesEpoch int64
 	// Stalled has the brokers that have left a fetch or another request of this broker without a response.
 	Stalled []int32
@@ -37,7 +36,7 @@ type ZooKeeperState struct {
 // paused, and the extra time does not count as silence of its peers.
 func (m *Machine) Tick(now Time, t Tick) {
 	elapsed := now - m.lastTick
-	ran := min(elapsed, m.Interval()) // the time that counts
+	ran := min(elapsed, m.Interval())
 	paused := elapsed - ran
 	m.lastTick = now
 	m.zkState = t.ZooKeeper
@@ -60,7 +59,7 @@ func (m *Machine) Tick(now Time, t Tick) {
 	m.choosePeersToProbe(now, t.Stalled)
 	m.updateLinks(now)
 	m.forgetOldDepartures(now)
-	m.advance(now) // changes m.state if a transition is due
+	m.advance(now)
 }
 
 // Observe takes the membership that was read from ZooKeeper. The read must have begun after the last write of this broker ended.
@@ -77,14 +76,13 @@ func (m *Machine) Observe(now Time, zk *zkmeta.Membership) {
 	m.supported = m.clusterSupportsFailover(zk)
 	m.ballot.update(zk)
 	if !m.seesOwnRegistration() {
-		m.fence() // a member stops serving until it has registered again
+		m.fence()
 	}
 	m.updateRing(now)
 	m.choosePeersToProbe(now, nil)
 	m.advance(now)
 }
 
-// adoptOwnEpoch takes the broker epoch from this broker's registration in the current ZooKeeper session, if there is one.
 func (m *Machine) adoptOwnEpoch(zk *zkmeta.Membership) {
 	for _, b := range zk.Brokers {
 		if b.ID == m.self.Broker && b.Session == zk.Session {
@@ -93,7 +91,6 @@ func (m *Machine) adoptOwnEpoch(zk *zkmeta.Membership) {
 	}
 }
 
-// clusterSupportsFailover reports whether there are other brokers, and all support fail-over.
 func (m *Machine) clusterSupportsFailover(zk *zkmeta.Membership) bool {
 	// Look among both the members and the registrations, because a member may have lost its registration.
 	hasOtherBrokers := slices.ContainsFunc(zk.Members, func(o zkmeta.Member) bool { return o.Broker != m.self.Broker }) ||
@@ -102,7 +99,6 @@ func (m *Machine) clusterSupportsFailover(zk *zkmeta.Membership) bool {
 	return hasOtherBrokers && !zk.Unreadable && zkmeta.CommonLevels(zk.Brokers)[feature.Failover] > 0
 }
 
-// recordDepartures notes which brokers have lost their registration between two reads, and forgets those that are registered.
 func (m *Machine) recordDepartures(now Time, before, after *zkmeta.Membership) {
 	for _, b := range before.Brokers {
 		m.departedAt[b.ID] = now
@@ -112,12 +108,10 @@ func (m *Machine) recordDepartures(now Time, before, after *zkmeta.Membership) {
 	}
 }
 
-// forgetOldDepartures forgets the departures that are too old to delay metadata responses.
 func (m *Machine) forgetOldDepartures(now Time) {
 	maps.DeleteFunc(m.departedAt, func(_ int32, at Time) bool { return now-at >= maxDoubt })
 }
 
-// updateRing arranges the other members in a ring, in which each probes its neighbours.
 func (m *Machine) updateRing(now Time) {
 	var ring []zkmeta.Member
 	if m.On() {

@@ -6,14 +6,13 @@ import (
 
 // This file finds the unreliable links to other brokers (peers): links that may work now, but were interrupted twice in a short time.
 //
-// A peer is "in doubt" from a failed probe or a short silence until its next response. Recent times in doubt are added up. When the
-// sum reaches a limit, that counts as an interruption.
+// The recent times in which a peer was in doubt are added up. When the sum reaches a limit, that counts as an interruption.
 
 // history is what this broker knows about its link to the peer's process. It is kept if that process registers in ZooKeeper again.
 type history struct {
-	firstSeenAt       Time // when this broker first saw the process
-	everResponded     bool // a probe has had a response
-	lastInterruptedAt Time // the last moment at which the link was interrupted
+	firstSeenAt       Time
+	everResponded     bool
+	lastInterruptedAt Time
 	wasRepeated       bool // the latest interruption followed soon after another one
 }
 
@@ -25,7 +24,6 @@ func (h *history) isUnreliable(now Time) bool {
 	return h.wasRepeated && now-h.lastInterruptedAt < interruptionMemory
 }
 
-// interrupt counts a new interruption.
 func (h *history) interrupt(now Time) {
 	h.wasRepeated = now-h.lastInterruptedAt < interruptionMemory
 	h.lastInterruptedAt = now
@@ -53,9 +51,9 @@ func (ps *peers) trackInterruptions(now Time, d, doubtAfter time.Duration) {
 // works. An interruption begins when it reaches limit, whether through one long silence or many short ones.
 func (p *peer) addUpTimeInDoubt(now Time, d, limit time.Duration) {
 	switch {
-	case !p.isInDoubt(): // the link works
+	case !p.isInDoubt():
 		p.timeInDoubt = max(0, p.timeInDoubt-d/2)
-	case p.isInterrupted: // the interruption goes on, until recordResponse ends it
+	case p.isInterrupted:
 		p.lastInterruptedAt = now
 	case p.timeInDoubt+d < limit:
 		p.timeInDoubt += d

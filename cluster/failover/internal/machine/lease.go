@@ -4,19 +4,17 @@ import (
 	"time"
 )
 
-// A leader may acknowledge a record that no other replica has only while it is "confirmed": nobody is about to replace it.
-// A confirmation is a lease, which expires unless it is renewed. Normally the responses to the broker's probes renew it
-// (lease_probes.go). If they do not, the broker renews it by reading ZooKeeper (confirm.go).
+// Normally the responses to a broker's probes renew its lease (lease_probes.go). If they do not, the broker renews it by
+// reading ZooKeeper (confirm.go).
 
-// lease says until when this broker is confirmed.
 type lease struct {
-	byProbesUntil           Time // when the confirmation by probes expires
-	byZooKeeperUntil        Time // when the confirmation by ZooKeeper expires
+	byProbesUntil           Time
+	byZooKeeperUntil        Time
 	quorumStoppedConfirming bool // so many peers have stopped renewing the lease that their votes could replace this broker
 
-	// Brokers vote against one that they cannot reach. While there may be votes against this broker, it can lose leaderships (its
-	// "roles") without being told. When that danger ends, the broker must compare its leaderships with ZooKeeper once.
-	rolesWereInDanger bool // at the last call of trackDangerToRoles
+	// While there may be votes against this broker, it can lose leaderships without being told. When that danger ends, the broker
+	// must compare its leaderships with ZooKeeper once.
+	rolesWereInDanger bool
 	mustVerifyRoles   bool // the comparison is outstanding
 	mustVerifySince   Time // only a read that begins at this time or later clears mustVerifyRoles
 
@@ -29,14 +27,14 @@ type lease struct {
 // the broker is not confirmed, the result is the constant named never, the earliest possible time.
 func (m *Machine) ConfirmedUntil() Time {
 	switch {
-	case !m.isMember: // fail-over does not apply to this broker
+	case !m.isMember:
 		return Forever
 	case m.state != Serving:
 		return never
-	case len(m.peers.ring) == 0: // no other member could replace it
+	case len(m.peers.ring) == 0:
 		return Forever
 	}
-	othersHaveZooKeeper := m.peers.countProbed((*peer).hasZooKeeper) > 0 // a peer responds, and is connected to ZooKeeper
+	othersHaveZooKeeper := m.peers.countProbed((*peer).hasZooKeeper) > 0
 	switch {
 	case m.zkState.Expiring && othersHaveZooKeeper:
 		return never // its ZooKeeper session is about to expire, and the others will then replace it
@@ -62,7 +60,6 @@ func (m *Machine) trackDangerToRoles(now Time) {
 	l.rolesWereInDanger = rolesAreInDanger
 }
 
-// requireRolesCheck makes the broker compare its leaderships with ZooKeeper before it is confirmed again.
 func (l *lease) requireRolesCheck(now Time) {
 	l.mustVerifyRoles = true
 	l.mustVerifySince = now

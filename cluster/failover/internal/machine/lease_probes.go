@@ -4,10 +4,7 @@ import (
 	"slices"
 )
 
-// This file renews a broker's lease: the time until which it can assume that nobody replaces it.
-//
-// Each broker that takes part in fail-over (a "member") probes up to four others, its neighbours. It votes against one that is silent
-// for the timeout, gracchus.failover.timeout.ms. A quorum of votes lets the others replace that broker.
+// This file renews a broker's lease.
 
 // renewLease updates the lease from the latest responses to this broker's probes.
 //
@@ -20,12 +17,12 @@ func (m *Machine) renewLease(now Time) {
 	l := &m.lease
 	var buf [2 * neighboursPerSide]Time
 	expiries := m.sortedExpiries(buf[:0])
-	isStartingOrRejoining := m.state != Serving && m.state != Isolated // Isolated: it lost contact while it was serving
+	isStartingOrRejoining := m.state != Serving && m.state != Isolated
 	// A broker without neighbours needs no confirmation, and one that starts or rejoins serves no clients. Both renew their own lease.
 	if len(expiries) == 0 || isStartingOrRejoining {
 		l.byProbesUntil = now + m.Timeout()/2
 		l.quorumStoppedConfirming = false
-		l.rolesWereInDanger = false // forget any earlier danger of losing leaderships
+		l.rolesWereInDanger = false
 		return
 	}
 	// The lease ends when the confirmations of enough neighbours have expired. That can be fewer than a quorum.
@@ -36,13 +33,12 @@ func (m *Machine) renewLease(now Time) {
 	neighboursCanFormQuorum := len(expiries) >= quorum // not with two members: the quorum is 2, but there is only one neighbour
 	l.quorumStoppedConfirming = neighboursCanFormQuorum && expiries.whenExpired(quorum) < now
 
-	m.trackDangerToRoles(now) // even without a quorum, the controller may move this broker's leaderships (its roles) away
+	m.trackDangerToRoles(now) // even without a quorum, the controller may move this broker's leaderships away
 }
 
 // expiryTimes says when the latest confirmation of each neighbour expires, in ascending order.
 type expiryTimes []Time
 
-// whenExpired returns the time at which n confirmations have expired.
 func (e expiryTimes) whenExpired(n int) Time { return e[n-1] }
 
 // sortedExpiries returns the expiry times of all neighbours. It uses the memory of the empty slice buf.

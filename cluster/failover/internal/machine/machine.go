@@ -20,9 +20,6 @@ const (
 )
 
 // Machine is the fail-over state of one broker. It has no goroutine, clock or I/O, and is not safe for concurrent use.
-//
-// The brokers that take part in fail-over are the "members". They probe each other, and store votes in ZooKeeper against a member
-// that they cannot reach. Enough votes end that member's registration. It is then "fenced" until it registers again.
 type Machine struct {
 	// self is this broker's registration. Its epoch is 0 before the first one.
 	self zkmeta.MemberID
@@ -30,14 +27,14 @@ type Machine struct {
 	// only the state machine is allowed to register the broker again.
 	isMember bool
 	state    State
-	rejoin   rejoinProgress // how far a fenced broker has come on its way back to serving
-	lease    lease          // until when this broker can assume that no other broker has taken over its partitions
+	rejoin   rejoinProgress
+	lease    lease
 
 	lastTick     Time
 	isolatedAt   Time // when the state last became Isolated
 	abstainUntil Time // after it was cut off from the cluster, the broker does not vote until this time
 
-	membership      *zkmeta.Membership // the registrations, members and votes, as last read from ZooKeeper
+	membership      *zkmeta.Membership
 	zkState         ZooKeeperState
 	lastConnectedAt Time // the last tick at which this broker was connected to ZooKeeper
 	supported       bool // there are other brokers, and all support fail-over
@@ -46,9 +43,9 @@ type Machine struct {
 	peers  peers  // adds the results of this broker's probes; empty while fail-over is off
 	ballot ballot // adds the age of each vote
 
-	departedAt  map[int32]Time // when the registrations of other brokers ended
-	links       cluster.Links  // the links between brokers that are broken according to the votes
-	votesSeenAt Time           // the last tick at which there were votes
+	departedAt  map[int32]Time
+	links       cluster.Links
+	votesSeenAt Time // the last tick at which there were votes
 }
 
 // New returns the state machine of a broker that starts.

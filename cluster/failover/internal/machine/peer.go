@@ -6,20 +6,18 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// peer is what this broker knows about another broker that takes part in fail-over. This broker sends it probes, and votes
-// against it in ZooKeeper if they fail. A time that is not set equals the constant never, which is before all other times.
+// peer is what this broker knows about another member. A time that is not set equals the constant never, which is before all
+// other times.
 type peer struct {
 	zkmeta.Member
-	*history // when the peer was first seen, whether it has ever responded, and the past failures of its link
+	*history
 
-	// The brokers form a ring. This broker "watches" its neighbours in the ring, and any peer with which it has had trouble: it probes
-	// them all the time, and votes only against them.
 	isNeighbour bool
 	isWatched   bool
 
 	// Evidence against the peer that does not come from this broker's probes.
 	isStalled bool // it has left a fetch or another request without a response, and no probe has worked since
-	isAccused bool // some broker has voted against it
+	isAccused bool
 
 	probing
 }
@@ -31,16 +29,15 @@ type probing struct {
 	isProbed   bool
 	untilProbe time.Duration // the rest of such a pause
 
-	// A peer is "in doubt" from a failed probe or a short silence until its next response.
 	failure      Failure       // the latest failure since the last response, or noFailure
 	silence      time.Duration // how long this broker has waited for the next response
 	inDoubtSince Time          // when the peer came into doubt, or never
 	lastLateAt   Time          // when a response last ended a doubt that had no other cause than silence
 
-	// Too much time in doubt counts as an "interruption" of the link. After two interruptions in a short time, this broker votes
+	// Too much time in doubt counts as an interruption of the link. After two interruptions in a short time, this broker votes
 	// against the peer even while the link works.
-	timeInDoubt   time.Duration // the sum of the recent times in doubt
-	isInterrupted bool          // the sum has reached its limit, and the peer has not responded since
+	timeInDoubt   time.Duration
+	isInterrupted bool // the sum has reached its limit, and the peer has not responded since
 
 	response            Response // the latest response, a set of flags
 	lastAnsweredProbeAt Time     // when the probe for that response was sent
@@ -65,14 +62,12 @@ func (p *peer) elapse(now Time, d, doubtAfter time.Duration) {
 
 func (p *peer) isInDoubt() bool { return p.inDoubtSince != never }
 
-// beginDoubt marks the peer as in doubt, unless it is already.
 func (p *peer) beginDoubt(now Time) {
 	if !p.isInDoubt() {
 		p.inDoubtSince = now
 	}
 }
 
-// slowLinkMemory is how long a link counts as slow after a late response.
 const slowLinkMemory = 5 * time.Second
 
 // isMerelySlow reports whether the peer has recently responded late, and no probe has failed since its last response. Its next

@@ -9,12 +9,10 @@ import (
 
 // peers holds what this broker knows about the other registered brokers that take part in fail-over.
 //
-// The brokers form a ring, and the nearest two on each side are this broker's "neighbours". It probes peers at two rates:
+// It probes peers at two rates:
 //
-//   - It "watches" its neighbours, and any peer with which it has had trouble: it probes them at each tick of its timer.
+//   - It watches some: it probes them at each tick of its timer.
 //   - It probes the others once per timeout, but only during a fault, when it must know whether it reaches a majority.
-//
-// A link has an "interruption" when its probes fail for about one timeout. Repeated interruptions lead to a vote against the peer.
 type peers struct {
 	timeout time.Duration // gracchus.failover.timeout.ms; 0 turns fail-over off
 
@@ -27,7 +25,6 @@ type peers struct {
 	responseDelays delays // how late the responses of its neighbours have been
 }
 
-// process names the process of a broker, as far as ZooKeeper shows it.
 type process struct {
 	broker  int32
 	session session.ID
@@ -79,7 +76,7 @@ func (ps *peers) setRing(now Time, members []zkmeta.Member) {
 	ps.ring = ring
 	ps.byBroker = byBroker
 	ps.histories = histories
-	ps.probed = nil // chooseProbed fills it again
+	ps.probed = nil
 }
 
 // find returns the peer with this registration, or nil.
@@ -95,7 +92,6 @@ func (ps *peers) isNeighbour(id zkmeta.MemberID) bool {
 	return p != nil && p.isNeighbour
 }
 
-// countProbed returns the number of probed peers for which fits returns true.
 func (ps *peers) countProbed(fits func(*peer) bool) (n int) {
 	for _, p := range ps.probed {
 		if fits(p) {
@@ -111,14 +107,13 @@ func (ps *peers) elapse(now Time, d, late time.Duration) {
 		ps.tickDelays.add(now, late, ps.timeout)
 		ps.responseDelays.add(now, 0, ps.timeout) // adds no delay, but lets old ones expire
 	}
-	doubtAfter := ps.timeout * 3 / 10 // after such a short silence, a peer is "in doubt" until its next response
+	doubtAfter := ps.timeout * 3 / 10
 	for _, p := range ps.probed {
 		p.elapse(now, d, doubtAfter)
 	}
 	ps.trackInterruptions(now, d, doubtAfter)
 }
 
-// recordResponse records the response to a probe.
 func (ps *peers) recordResponse(now Time, p *peer, probeSentAt Time, r Response) {
 	if p.isInDoubt() && p.failure == noFailure {
 		p.lastLateAt = now
@@ -128,7 +123,7 @@ func (ps *peers) recordResponse(now Time, p *peer, probeSentAt Time, r Response)
 	p.silence = 0
 	p.failure = noFailure
 	p.inDoubtSince = never
-	p.isInterrupted = false // the next silence can count as a new interruption
+	p.isInterrupted = false
 	p.response = r
 	p.lastAnsweredProbeAt = probeSentAt
 	if !p.isWatched {

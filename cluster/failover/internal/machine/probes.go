@@ -2,10 +2,7 @@ package machine
 
 import "github.com/gracchus-mq/gracchus/zkmeta"
 
-// Brokers probe each other, to notice a failure sooner than ZooKeeper does. A broker "suspects" a peer that it cannot reach, and
-// stores a "vote" against it in ZooKeeper. Enough votes end the peer's registration. A "member" is one registration of a broker,
-// with its id and epoch. Machine is the state machine of this broker, and this file feeds it the results of probes.
-// After each input, m.advance makes the state transition that is due.
+// This file feeds the state machine the results of probes. After each input, m.advance makes the state transition that is due.
 
 // Probe is a request that this broker has sent to find out whether another broker is alive.
 type Probe struct {
@@ -27,7 +24,6 @@ const (
 // Failure is the reason why a probe got no response.
 type Failure int
 
-// The failures of probes.
 const (
 	// Inconclusive means that the connection was closed, or that authentication failed. The peer may just be at its connection
 	// limit. While its probes fail in this way, it does not become suspected, however long it gives no response.
@@ -50,7 +46,7 @@ func (m *Machine) DueByPeer() map[zkmeta.MemberID]bool {
 // Responded records that a peer has responded to one of this broker's probes.
 func (m *Machine) Responded(now Time, probe Probe, r Response) {
 	p := m.peers.find(probe.To)
-	if p == nil || !p.isProbed { // this broker has stopped probing the peer meanwhile
+	if p == nil || !p.isProbed {
 		return
 	}
 	m.recordDelay(now, p)
@@ -58,10 +54,9 @@ func (m *Machine) Responded(now Time, probe Probe, r Response) {
 	switch {
 	case probe.From != m.self: // the response is about an earlier registration
 	case r&Replaced != 0:
-		m.fence() // this broker stops serving until it has registered again
+		m.fence()
 	case r&Suspected == 0:
-		// The peer confirms that it did not suspect this broker when it got the probe. Such confirmations renew this broker's
-		// lease, which it needs to acknowledge a record that no other replica has (see lease.go).
+		// The peer confirms that it did not suspect this broker when it got the probe.
 		p.confirmedAt = probe.Sent
 	}
 	m.advance(now)
@@ -81,10 +76,10 @@ func (m *Machine) recordDelay(now Time, p *peer) {
 // Failed records the failure of a probe or of its connection. It reports whether the peer's state has changed.
 func (m *Machine) Failed(now Time, to zkmeta.MemberID, f Failure) bool {
 	p := m.peers.find(to)
-	if p == nil || !p.isProbed { // this broker has stopped probing the peer meanwhile
+	if p == nil || !p.isProbed {
 		return false
 	}
-	if p.failure == f { // the failure is known already
+	if p.failure == f {
 		return false
 	}
 	if f == Inconclusive && m.peers.evidence(p) == zkmeta.Silent {
@@ -93,8 +88,8 @@ func (m *Machine) Failed(now Time, to zkmeta.MemberID, f Failure) bool {
 		return false
 	}
 	p.failure = f
-	p.untilProbe = 0  // probe again at once
-	p.beginDoubt(now) // marks the beginning of a possible interruption of the link, which lasts until the next response
+	p.untilProbe = 0 // probe again at once
+	p.beginDoubt(now)
 	m.advance(now)
 	return true
 }
@@ -119,7 +114,7 @@ func (m *Machine) Respond(now Time, from zkmeta.MemberID) (r Response) {
 // votes. A link that works now, but was interrupted repeatedly, has the evidence Unreliable.
 func (m *Machine) OwnBrokenLinks() (links []zkmeta.Vote) {
 	for _, p := range m.peers.probed {
-		evidence := m.peers.evidence(p) // why this broker cannot reach the peer, or ""
+		evidence := m.peers.evidence(p)
 		if evidence == "" && p.isUnreliable(m.lastTick) {
 			evidence = zkmeta.Unreliable
 		}

@@ -6,19 +6,16 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 )
 
-// A broker is "fenced" when its registration has ended, for example because the other members of fail-over have voted against it. This
-// file has its way back. It waits for RejoinDelay and until it reaches the cluster. It registers again. Then it waits in the state
-// Registered for its "roles", which the controller sends in LeaderAndIsr.
+// This file brings a fenced broker back. It waits for RejoinDelay and until it reaches the cluster. It registers again. Then it waits
+// in the state Registered for its roles.
 
-// rejoinProgress is the progress of a broker whose registration has ended, on its way back to Serving.
 type rejoinProgress struct {
-	sinceFenced time.Duration // the time since the broker was fenced
+	sinceFenced time.Duration
 	sinceProbed time.Duration // the time since it last registered or got a probe
 	hasRoles    bool          // the controller has sent the roles for the present registration
 	failures    int           // the number of registrations in a row that have ended before the broker served
 }
 
-// elapse records that the time d has passed.
 func (w *rejoinProgress) elapse(d time.Duration) {
 	w.sinceFenced += d
 	w.sinceProbed += d
@@ -32,8 +29,8 @@ func (m *Machine) RejoinDelay() time.Duration {
 	if !m.On() || m.rejoin.failures == 0 {
 		return 0
 	}
-	membersWithoutRegistration := len(m.membership.Members) - len(m.ballot.active) // an active member is still registered
-	anotherIsGone := membersWithoutRegistration > 1                                // this fenced broker is one of them
+	membersWithoutRegistration := len(m.membership.Members) - len(m.ballot.active)
+	anotherIsGone := membersWithoutRegistration > 1
 	if len(m.ballot.votes) > 0 || anotherIsGone {
 		// The cluster has another fault, so it may need this broker soon.
 		return returnBackoff.First
@@ -71,7 +68,7 @@ func (m *Machine) noticeRoles(now Time, rolesEpoch int64) {
 	waitsForRoles := m.state == Registered && !m.rejoin.hasRoles
 	if waitsForRoles && rolesEpoch >= m.self.Epoch {
 		m.rejoin.hasRoles = true
-		m.lease.requireRolesCheck(now) // before the broker serves again, it must compare its leaderships with ZooKeeper
+		m.lease.requireRolesCheck(now)
 	}
 }
 

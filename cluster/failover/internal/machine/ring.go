@@ -7,8 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// The "members", the brokers that take part in fail-over, form a ring. Each member probes its neighbours in that ring.
-
 // neighboursPerSide is the number of neighbours that a member has on each side.
 const neighboursPerSide = 2
 

@@ -6,8 +6,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file concludes from a broker's probes which of the other brokers (its peers) it reaches. It suspects a peer that refuses
-// connections or stays silent for too long, and can then vote against it.
+// This file concludes from a broker's probes which peers it reaches.
 //
 // ps.ring has all peers, without this broker. ps.probed has those that it probes now: normally a few, but all of them whenever it must
 // know whether it reaches a majority.
@@ -54,7 +53,6 @@ func (ps *peers) countSilent() int {
 	return ps.countProbed(func(p *peer) bool { return p.failure != Refused && p.failure != Inconclusive && p.silence >= patience })
 }
 
-// brokerCount returns the number of the peers and this broker together.
 func (ps *peers) brokerCount() int { return len(ps.ring) + 1 }
 
 func (ps *peers) majority() int { return ps.brokerCount()/2 + 1 }
@@ -77,7 +75,6 @@ func (ps *peers) suspectsTooMany(now Time) bool {
 	return ps.brokerCount()-suspected < ps.majority()
 }
 
-// reachesNobody reports whether there are peers, and the links to all of them fail.
 func (ps *peers) reachesNobody() bool {
 	return len(ps.ring) > 0 && ps.countProbed(func(p *peer) bool { return ps.evidence(p) != "" }) == len(ps.ring)
 }

@@ -4,10 +4,9 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file decides against which other brokers (peers) this broker votes. A vote says that the voter's probes of the suspect fail, and
-// its "evidence" says how. m.self is this broker's registration, m.ballot has the stored votes, and m.lastTick is the current time.
+// This file decides against which peers this broker votes. m.self is this broker's registration, m.ballot has the stored votes, and
+// m.lastTick is the current time.
 
-// wantedVotes returns the votes that this broker should have in ZooKeeper.
 func (m *Machine) wantedVotes() (votes []zkmeta.Vote) {
 	if !m.takesPart() {
 		return nil
@@ -37,13 +36,13 @@ func (m *Machine) evidenceForVote(p *peer) zkmeta.Evidence {
 	}
 	linkIsDown := m.peers.suspects(m.lastTick, p)
 	if !linkIsDown {
-		if p.isUnreliable(m.lastTick) { // the link works now, but has had repeated interruptions
+		if p.isUnreliable(m.lastTick) {
 			return zkmeta.Unreliable
 		}
 		return ""
 	}
 	ownVote, hasVoted := m.ballot.find(m.self, p.MemberID)
-	if hasVoted && ownVote.isOutage() { // the stored vote says already that the link is down
+	if hasVoted && ownVote.isOutage() {
 		return ownVote.Evidence // keep the first evidence: a firewall may silence old connections and then refuse new ones
 	}
 	// Each new vote makes all brokers read ZooKeeper, so avoid needless ones. This broker votes only if it has a vote to update, if it

@@ -7,11 +7,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file chooses the peers that a broker probes. The brokers form a ring. ps.ring has the peers, from the one after this broker to
-// the one before it, so the neighbours are at both ends.
-//
-// A broker "watches" its neighbours, and peers with which it has had trouble: it probes them all the time, and can vote against
-// them. It "suspects" a peer that refuses connections or stays silent.
+// This file chooses the peers that a broker probes. ps.ring has the peers, from the one after this broker to the one before it, so
+// the neighbours are at both ends.
 
 // choosePeersToProbe decides which peers this broker probes. It probes the unwatched ones too, less often, but only as long as
 // it may need to know whether it reaches a majority. stalled has the peers that have left a fetch or another request without a response.
@@ -22,7 +19,7 @@ func (m *Machine) choosePeersToProbe(now Time, stalled []int32) {
 		return m.isController() || m.peers.isNeighbour(v.Suspect)
 	})
 	mayBeIsolated := m.lacksNewsFromZooKeeper() // if most peers do not respond either, this broker must not serve
-	waitsToRegister := m.state == Fenced        // it has lost its registration, and must first reach the controller or a majority
+	waitsToRegister := m.state == Fenced
 	probeAll := mayActOnVote || mayBeIsolated || waitsToRegister
 	m.peers.recordOtherEvidence(stalled, m.ballot.hasVotesAgainst)
 	m.peers.chooseWatched(now)
@@ -34,7 +31,7 @@ func (m *Machine) choosePeersToProbe(now Time, stalled []int32) {
 func (ps *peers) recordOtherEvidence(stalled []int32, hasVotesAgainst func(zkmeta.MemberID) bool) {
 	for _, id := range stalled {
 		if p := ps.byBroker[id]; p != nil {
-			p.isStalled = true // until its next response to a probe
+			p.isStalled = true
 		}
 	}
 	for _, p := range ps.ring {
@@ -42,7 +39,6 @@ func (ps *peers) recordOtherEvidence(stalled []int32, hasVotesAgainst func(zkmet
 	}
 }
 
-// chooseWatched decides which peers this broker watches.
 func (ps *peers) chooseWatched(now Time) {
 	for _, p := range ps.ring {
 		probesStillFail := p.isWatched && p.isInDoubt() // or are late
@@ -76,11 +72,11 @@ func (ps *peers) chooseProbed(now Time, probeAll bool) {
 	for _, p := range ps.ring {
 		shouldProbe := p.isWatched || probeAll || suspectsWatched
 		if shouldProbe != p.isProbed {
-			p.probing = newProbing() // forgets the results of earlier probes
+			p.probing = newProbing()
 			p.isProbed = shouldProbe
 		}
 		if p.isWatched {
-			p.untilProbe = 0 // a watched peer has no pause between its probes
+			p.untilProbe = 0
 		}
 		if p.isProbed {
 			ps.probed = append(ps.probed, p)

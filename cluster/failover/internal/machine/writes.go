@@ -6,13 +6,12 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file decides what one broker does next in ZooKeeper for fail-over. A broker joins the "members" with a member node, and then
-// votes against the members that it cannot reach. m.self is this broker's registration, and m.membership is what it has read last.
+// This file decides what one broker does next in ZooKeeper for fail-over. m.self is this broker's registration, and m.membership is
+// what it has read last.
 
 // Write is an operation in ZooKeeper that the caller must perform. It is one of the types below. All but Confirm change ZooKeeper.
 type Write any
 
-// The kinds of Write.
 type (
 	Join     struct{} // create the member node of this broker's registration, and delete its older ones
 	Remove   struct{} // delete all member nodes of this broker
@@ -37,18 +36,17 @@ func (m *Machine) Next() Write {
 	}
 	// A broker needs a registration and a member node before it can vote.
 	switch {
-	case m.state == Returning: // its registration has ended, and it is ready for a new one
+	case m.state == Returning:
 		return Register{}
-	case m.state == Starting: // it is not ready yet
+	case m.state == Starting:
 		return nil
-	case m.state == Fenced || !m.seesOwnRegistration(): // its registration has ended, and it is not ready for a new one yet
+	case m.state == Fenced || !m.seesOwnRegistration():
 		return nil
-	case !m.On() && m.hasMemberNode(): // fail-over was turned off
+	case !m.On() && m.hasMemberNode():
 		return Remove{}
-	case m.On() && !m.ballot.isActive(m.self): // this registration has not joined yet
+	case m.On() && !m.ballot.isActive(m.self):
 		return Join{}
 	}
-	// Then cast the missing votes, and act on the votes of all members.
 	for _, v := range wanted {
 		if !slices.Contains(m.membership.Votes, v) {
 			return Vote(v)
