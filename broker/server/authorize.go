@@ -67,7 +67,7 @@ func (r *Request) Filter(op acl.Operation, t acl.ResourceType, names ...string) 
 // Allows is Filter for one resource.
 func (r *Request) Allows(op acl.Operation, t acl.ResourceType, name string) bool {
 	r.checkRight(op, t)
-	return r.conn.decideAccess(op, t, name)
+	return r.conn.peer.decideAccess(op, t, name)
 }
 
 // checkRight panics if the route's Rights lack the operation, which is a programming error. This keeps those lists complete.
@@ -97,13 +97,13 @@ func (r *Request) AuthorizeSome(op acl.Operation, t acl.ResourceType) bool {
 
 // Operations returns the authorized operations of a resource as the bit field that responses use.
 func (r *Request) Operations(t acl.ResourceType, name string) int32 {
-	return int32(r.conn.rights.Allowed(t, name).Supported(t)) // Supported keeps the operations that exist for this type of resource
+	return int32(r.conn.peer.rights.Allowed(t, name).Supported(t)) // Supported keeps the operations that exist for this type of resource
 }
 
 // GroupOperations is like Operations, for a group in the responses that are newer than Kafka 3.9. These responses also
 // list the operations on the group's settings.
 func (r *Request) GroupOperations(name string) int32 {
-	allowed := r.conn.rights.Allowed(acl.Group, name)
+	allowed := r.conn.peer.rights.Allowed(acl.Group, name)
 	return int32(allowed.Supported(acl.Group) | allowed&acl.SetOf(acl.DescribeConfigs, acl.AlterConfigs))
 }
 
@@ -111,7 +111,7 @@ func (r *Request) GroupOperations(name string) int32 {
 func (r *Request) Restricted() bool { return r.conn.srv.cfg.ACLs != nil && !r.Listener.Internal }
 
 // Subject returns the sender together with the ACLs of this request. Any goroutine may use it, for example while the request waits.
-func (r *Request) Subject() acl.Subject { return r.conn.rights.Subject() }
+func (r *Request) Subject() acl.Subject { return r.conn.peer.rights.Subject() }
 
 // Audit adds a decision to the audit log.
 func (r *Request) Audit(allowed bool, op acl.Operation, t acl.ResourceType, name string) {
@@ -133,20 +133,20 @@ func (r *Request) Audit(allowed bool, op acl.Operation, t acl.ResourceType, name
 // IsAuditEnabledFor reports whether the audit log records allowed operations (if allowed is true) or denied ones (if it is false).
 func (r *Request) IsAuditEnabledFor(allowed bool) bool { return r.conn.srv.cfg.Audit.Wants(allowed) }
 
-// updateRights makes later decisions use the current ACLs and principal. c.rights caches these decisions for the client.
-func (c *conn) updateRights() {
-	if c.srv.cfg.ACLs != nil && !c.listener.Internal {
-		c.rights.Use(c.srv.cfg.ACLs(), c.principal, c.aclHost)
+// updateRights makes later decisions use the current ACLs and principal. p.rights caches these decisions for the client.
+func (p *peer) updateRights() {
+	if p.srv.cfg.ACLs != nil && !p.listener.Internal {
+		p.rights.Use(p.srv.cfg.ACLs(), p.principal, p.aclHost)
 	}
 }
 
 // decideAccess reports whether the client may do op with one resource. On listeners for clients, an ACL or super.users has to
 // allow ClusterAction. allow.everyone.if.no.acl.found is not enough there, because with ClusterAction a client can change
 // the whole cluster.
-func (c *conn) decideAccess(op acl.Operation, t acl.ResourceType, name string) bool {
-	if op == acl.ClusterAction && !c.listener.InterBroker && c.srv.cfg.ACLs != nil {
-		explicitlyAllowed := c.rights.Subject().ExplicitlyAllowed(t, name) // ignores allow.everyone.if.no.acl.found
+func (p *peer) decideAccess(op acl.Operation, t acl.ResourceType, name string) bool {
+	if op == acl.ClusterAction && !p.listener.InterBroker && p.srv.cfg.ACLs != nil {
+		explicitlyAllowed := p.rights.Subject().ExplicitlyAllowed(t, name) // ignores allow.everyone.if.no.acl.found
 		return explicitlyAllowed.Has(op)
 	}
-	return c.rights.Allowed(t, name).Has(op)
+	return p.rights.Allowed(t, name).Has(op)
 }

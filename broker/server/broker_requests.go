@@ -12,19 +12,19 @@ import (
 //
 // A request counts as a broker's if a follower has already fetched on its connection. Otherwise it must look like a broker's
 // request (claimsBroker), and its sender must have the rights of a broker (hasBrokerRights).
-func (c *conn) isBrokersRequest(h *protocol.RequestHeader) bool {
-	return c.isFollower || (c.claimsBroker(h) && c.hasBrokerRights())
+func (p *peer) isBrokersRequest(ctx context.Context, h *protocol.RequestHeader) bool {
+	return p.isFollower || (p.claimsBroker(h) && p.hasBrokerRights(ctx))
 }
 
 // claimsBroker reports whether the header looks like that of a broker's request. It does not check the sender's rights.
 // Brokers and clients often share a listener, so the listener alone does not tell.
-func (c *conn) claimsBroker(h *protocol.RequestHeader) bool {
-	if route := c.srv.routes.find(int16(h.Key)); route != nil && route.InterBroker { // only brokers use this API
+func (p *peer) claimsBroker(h *protocol.RequestHeader) bool {
+	if route := p.srv.routes.find(int16(h.Key)); route != nil && route.InterBroker { // only brokers use this API
 		return true
 	}
 	// Clients use the other APIs too. On a listener for clients, such a request counts as a broker's only if the connection is already
 	// known to come from a broker's address. Looking the address up now could need ZooKeeper, and a client would have to wait for that.
-	if !c.listener.InterBroker && !c.knownAsBroker {
+	if !p.listener.InterBroker && !p.knownAsBroker {
 		return false
 	}
 	switch h.Key {
@@ -64,7 +64,7 @@ func isInterBrokerTxnRequest(h *protocol.RequestHeader) bool {
 // MarkAsFollower marks the connection as that of a follower. Its further requests use the budgets of
 // brokers, whatever its client id is.
 func (r *Request) MarkAsFollower() {
-	r.conn.isFollower = true
+	r.conn.peer.isFollower = true
 	r.usage = usage{} // followers have no quotas
 }
 

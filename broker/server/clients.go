@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/clienttable"
@@ -34,8 +35,8 @@ func (c *conn) countRequest(h *protocol.RequestHeader, size int) {
 	//   - Its client id has changed.
 	//   - This is its first Metadata request, which shows that the client is no broker.
 	changed := !c.client.Settled() || h.ClientID != c.request.Header.ClientID
-	if h.Key == protocol.Metadata && !c.askedForMetadata {
-		c.askedForMetadata = true
+	if h.Key == protocol.Metadata && !c.peer.askedForMetadata {
+		c.peer.askedForMetadata = true
 		changed = true
 	}
 	if changed {
@@ -62,17 +63,17 @@ func (c *conn) identify(h *protocol.RequestHeader) {
 	if c.listener.Internal || c.auth != nil {
 		return
 	}
-	user := c.principal.Name
-	if c.principal.Type != security.UserType { // only the usual type User is left out of the name
-		user = c.principal.String()
+	user := c.peer.principal.Name
+	if c.peer.principal.Type != security.UserType { // only the usual type User is left out of the name
+		user = c.peer.principal.String()
 	}
 	c.srv.applications.Identify(c.client, clientstatus.Identity{
 		User:     user,
-		Address:  c.host,
+		Address:  c.peer.host,
 		ClientID: h.ClientID,
 		Listener: c.listener.Name,
 		TLS:      c.tls != nil,
-		Broker:   c.actsAsBroker(h),
+		Broker:   c.peer.actsAsBroker(c.ctx, h),
 	})
 }
 
@@ -81,20 +82,20 @@ func (c *conn) identify(h *protocol.RequestHeader) {
 func (c *conn) identifyAfterLogin() {
 	if c.requestCount > 0 { // c.request has an earlier request, and so a client id
 		c.identify(&c.request.Header)
-		c.rights.Release() // identify may have consulted the ACLs, and an idle connection must not keep old ones in memory
+		c.peer.rights.Release() // identify may have consulted the ACLs, and an idle connection must not keep old ones in memory
 	}
 }
 
 // actsAsBroker reports whether the table of clients shows the connection as a broker's. A broker's client id alone proves
 // nothing. The connection must also use a broker's listener or address, and have the permission ClusterAction. A connection
 // that has requested metadata never counts as a broker's, because that is what all client libraries do.
-func (c *conn) actsAsBroker(h *protocol.RequestHeader) bool {
-	onBrokerPath := c.listener.InterBroker || c.knownAsBroker
-	if c.askedForMetadata || !onBrokerPath {
+func (p *peer) actsAsBroker(ctx context.Context, h *protocol.RequestHeader) bool {
+	onBrokerPath := p.listener.InterBroker || p.knownAsBroker
+	if p.askedForMetadata || !onBrokerPath {
 		return false
 	}
 	id := h.ClientID
 	hasBrokerClientID := isBrokerID(id) || isFetcherID(id) || id == protocol.ProbeClientID || id == protocol.RelayClientID
-	looksLikeBroker := hasBrokerClientID || c.claimsBroker(h) // claimsBroker: the request is of a kind that brokers send
-	return looksLikeBroker && c.hasBrokerRights()
+	looksLikeBroker := hasBrokerClientID || p.claimsBroker(h) // claimsBroker: the request is of a kind that brokers send
+	return looksLikeBroker && p.hasBrokerRights(ctx)
 }

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/clienttable"
-	"github.com/gracchus-mq/gracchus/security"
-	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/security/quota"
 )
 
@@ -23,7 +21,6 @@ type conn struct {
 	listener     *Listener
 	net          net.Conn
 	tls          *tlsSocket      // nil without TLS
-	host         string          // the peer's address without port
 	ctx          context.Context // ends when the connection is closed
 	cancel       context.CancelFunc
 	frames       frameReader
@@ -35,11 +32,8 @@ type conn struct {
 	// when it sees that the connection has been admitted.
 	overflowEntry *overflowEntry
 
-	principal security.Principal // who the client is
-	auth      *saslExchange      // nil unless the client is authenticating
-	session   *session           // the result of the last authentication, nil if there was none
-	aclHost   string             // host in the spelling of ACLs; "" if nothing is decided by ACLs
-	rights    acl.Cache          // the decisions of the ACLs for this client; see updateRights
+	peer peer
+	auth *saslExchange // nil unless the client is authenticating
 
 	throttledUntil throttleEnd // an atomic: no request is read before this time, in Unix nanoseconds; 0 if there is no pause
 
@@ -47,40 +41,27 @@ type conn struct {
 	responded atomic.Bool             // a response has been written; until then, the connection counts as new
 	client    *clienttable.Connection // the entry in the table of clients; its type says which goroutines may use it
 
-	// These three are times in Unix nanoseconds, which Server.sweep reads. A deadline is 0 if nothing is under way.
+	// These two are times in Unix nanoseconds, which Server.sweep reads. The deadline is 0 if no login is under way.
 	lastActive        atomic.Int64 // when bytes were last read or written
-	frameDeadline     atomic.Int64 // when the current large frame must be complete
 	handshakeDeadline atomic.Int64 // when the TLS handshake and SASL authentication must be complete
 
-	largeFrame  largeFrame             // the large frame that is being read
 	single      [1]*Response           // lets one response be passed as a slice without an allocation
 	closeReason atomic.Pointer[string] // why the server has closed the connection
 
-	hasHeldResponse  bool        // the kernel holds back the last response, to send it in one packet with the next; see shouldHold
-	knownAsBroker    bool        // the peer uses a broker's listener or address; see Request.FromBroker
-	isFollower       bool        // the peer fetches as a follower; see Request.MarkAsFollower
-	askedForMetadata bool        // the peer has sent a Metadata request, so it is a client; see actsAsBroker
-	produced         atomic.Bool // a Produce request has been read; any goroutine may read it
-	quotaClient      *quota.Client
-	transfer         transferTime // the time spent on copying and encrypting the connection's bytes
-	admission        admission    // the shared resources that the current request holds
+	quotaClient *quota.Client
+	transfer    transferTime // the time spent on copying and encrypting the connection's bytes
+	admission   admission    // the shared resources that the current request holds
 }
 
 func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 	c := &conn{
-		srv:       s,
-		number:    s.lastConnNumber.Add(1),
-		listener:  l,
-		net:       nc,
-		host:      remoteHost(nc),
-		principal: security.Anonymous,
-		rights:    acl.NewCache(acl.Unrestricted),
-		client:    &clienttable.Connection{},
+		srv:      s,
+		number:   s.lastConnNumber.Add(1),
+		listener: l,
+		net:      nc,
+		client:   &clienttable.Connection{},
 	}
-	if s.cfg.ACLs != nil && !l.Internal {
-		c.aclHost = acl.Host(c.host)
-		c.rights = acl.Cache{} // no longer unrestricted; updateRights fills it for each request
-	}
+	c.peer.init(s, l, nc)
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.frames = frameReader{
 		conn:        nc,
@@ -89,10 +70,8 @@ func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 		maxBytes:    s.cfg.MaxFrameBytes,
 		checkSize:   c.checkFrameSize,
 		touch:       c.touch,
-		deadline:    &c.frameDeadline,
-		largeFrame:  &c.largeFrame,
+		largeFrame:  largeFrame{conn: c},
 	}
-	c.largeFrame.conn = c
 	c.frames.transfer = &c.transfer
 	c.frames.resumeReading = c.resumeReading
 	c.sender = sender{conn: nc, pool: s.pool, touch: c.frames.touch, transfer: &c.transfer, producers: s.cfg.Producers}
@@ -116,17 +95,6 @@ func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 	c.responses.init(c.write, c.writeNow, s.spawn)
 	c.beginLogin()
 	return c
-}
-
-func remoteHost(nc net.Conn) string {
-	if tcp, ok := nc.RemoteAddr().(*net.TCPAddr); ok && tcp.Zone == "" && tcp.IP != nil {
-		return tcp.IP.String()
-	}
-	addr := nc.RemoteAddr().String()
-	if host, _, err := net.SplitHostPort(addr); err == nil {
-		return host
-	}
-	return addr
 }
 
 func (c *conn) touch() { c.lastActive.Store(time.Now().UnixNano()) }

@@ -23,7 +23,7 @@ func (c *conn) read() {
 		err = c.loop() // idleConns has not taken the connection, so this goroutine stays its reader
 	}
 	// Push out a response that the kernel still holds back. The kernel would discard it if the socket is closed with unread requests.
-	c.sendHeld()
+	c.sender.sendHeld()
 	c.finish(err)
 }
 
@@ -46,7 +46,7 @@ func (c *conn) loop() error {
 			return err
 		}
 		c.frames.release()
-		c.rights.Release() // so that an idle connection does not keep replaced ACLs in memory
+		c.peer.rights.Release() // so that an idle connection does not keep replaced ACLs in memory
 		if c.ending() {
 			return nil
 		}
@@ -131,7 +131,7 @@ func (c *conn) checkFrameSize(key int16, size int) error {
 		return nil
 	}
 	route := c.srv.routes.find(key)
-	if route == nil || (route.InterBroker && !c.hasBrokerRights()) {
+	if route == nil || (route.InterBroker && !c.peer.hasBrokerRights(c.ctx)) {
 		return &frameError{fmt.Sprintf("a frame of %d bytes is over the limit of %d for key %d", size, refusedFrame, key)}
 	}
 	return c.srv.checkOneRequest(protocol.APIKey(key), size)

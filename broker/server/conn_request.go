@@ -14,8 +14,8 @@ func (c *conn) handleFrame(frame []byte) error {
 		return &frameError{err.Error()}
 	}
 	// A client must authenticate again before its SASL session expires (KIP-368). hasExpiry is false for a nil session.
-	if c.session.hasExpiry() {
-		switch c.session.classifyRequest(h.Key, time.Now()) {
+	if c.peer.session.hasExpiry() {
+		switch c.peer.session.classifyRequest(h.Key, time.Now()) {
 		case reauthenticate:
 			if err := c.responses.waitEmpty(); err != nil {
 				return err
@@ -36,8 +36,8 @@ func (c *conn) handleFrame(frame []byte) error {
 	if err := c.checkServed(route, &h); err != nil {
 		return err
 	}
-	if h.Key == protocol.Produce && !c.produced.Load() {
-		c.produced.Store(true)
+	if h.Key == protocol.Produce && !c.peer.produced.Load() {
+		c.peer.produced.Store(true)
 	}
 	queueEmpty := c.responses.empty()
 	if !queueEmpty && !c.mayRunBeforeEarlierResponses(route) {
@@ -50,7 +50,7 @@ func (c *conn) handleFrame(frame []byte) error {
 	if err := c.waitThrottled(); err != nil {
 		return err
 	}
-	if err := c.admission.enter(c, route, c.budgetsFor(&h), len(frame)); err != nil {
+	if err := c.admission.enter(c, route, c.peer.budgetsFor(c.ctx, &h), len(frame)); err != nil {
 		return err
 	}
 	c.countRequest(&h, len(frame))
@@ -58,13 +58,13 @@ func (c *conn) handleFrame(frame []byte) error {
 		Header:     h,
 		Body:       body,
 		Listener:   c.listener,
-		ClientHost: c.host,
-		Principal:  c.principal,
+		ClientHost: c.peer.host,
+		Principal:  c.peer.principal,
 		conn:       c,
 		route:      route,
 		size:       len(frame),
 	}
-	c.updateRights() // before usageOf, which needs the rights to decide whether the request counts against a quota
+	c.peer.updateRights() // before usageOf, which needs the rights to decide whether the request counts against a quota
 	c.request.usage = c.usageOf(&c.request)
 	c.request.begin()
 	if c.srv.logsRequests() {
@@ -94,7 +94,7 @@ func (c *conn) checkServed(route *Route, h *protocol.RequestHeader) error {
 	if !supported && !route.AnyVersion {
 		return &frameError{fmt.Sprintf("%s version %d is not served, only %d to %d", h.Key, h.Version, route.Min, route.Max)}
 	}
-	if route.InterBroker && !c.servesBrokers() {
+	if route.InterBroker && !c.peer.servesBrokers(c.ctx) {
 		return &frameError{fmt.Sprintf("%s is for brokers and not served on listener %s", h.Key, c.listener.Name)}
 	}
 	return nil

@@ -18,7 +18,7 @@ func (c *conn) respond(r *Request, queueEmpty bool) error {
 	// is ready to be written: it is encoded already, and need not queue.
 	readyToWrite := r.outcome == outcomeEncoded && queueEmpty
 	if !readyToWrite {
-		c.sendHeld()
+		c.sender.sendHeld()
 	}
 	var response *Response
 	switch r.outcome {
@@ -64,7 +64,7 @@ func (c *conn) writeDirectly(r *Request, response *Response) (err error) {
 	if c.shouldHold(r, response) {
 		err = c.writeHeld(response)
 	} else {
-		c.hasHeldResponse = false // this write also sends a held response
+		c.sender.hasHeldResponse = false // this write also sends a held response
 		err = c.writeResponses(c.single[:])
 	}
 	writeBeganAt, writeEndedAt := times.handledAt, c.lastActive.Load()

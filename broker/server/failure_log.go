@@ -153,7 +153,7 @@ func stackOf(err error) []any {
 func (c *conn) logFailure(what, reason string, details ...any) {
 	c.srv.failureLog.add(c.net.RemoteAddr().String(), failure{
 		what:     what,
-		host:     c.host,
+		host:     c.peer.host,
 		listener: c.listener.Name,
 		reason:   reason,
 	}, details...)

@@ -30,7 +30,7 @@ func (e *frameError) Error() string { return e.msg }
 // frameReader splits the bytes of a connection into frames. Small frames are read into a pooled
 // chunk and returned in place. Larger ones get a buffer that grows with the bytes that arrive. An
 // idle connection has no buffer: on a TCP socket, the reader takes a chunk only when bytes are
-// ready. Only the reader goroutine of the connection uses it.
+// ready. Only the reader goroutine of the connection uses it, except for the atomic fields.
 type frameReader struct {
 	conn net.Conn
 	raw  syscall.RawConn // nil if conn is not a TCP socket
@@ -45,8 +45,8 @@ type frameReader struct {
 	touch            func()                          // records that the connection is active
 
 	// deadline is when the current large frame must be complete, in Unix nanoseconds. Server.sweep closes the connection after it.
-	deadline   *atomic.Int64
-	largeFrame *largeFrame // counts the memory and the progress of the current large frame
+	deadline   atomic.Int64
+	largeFrame largeFrame // counts the memory and the progress of the current large frame
 
 	transfer        *transferTime // measures the time that the reads take
 	wideChunkBudget *budget       // lends the memory for a chunk that is larger than usual; nil if the connection gets none

@@ -98,7 +98,7 @@ func (l *largeFrame) release() {
 // charge takes memory from the budgets before the frame's buffer grows to wanted bytes. It returns the capacity that the buffer
 // gets: wanted, or frameSize if the rest of the frame will arrive soon.
 func (f *frameReader) charge(ctx context.Context, received, wanted, frameSize int) (int, error) {
-	l := f.largeFrame
+	l := &f.largeFrame
 	if l.budgets == nil || l.remainder != nil { // the frame is not counted, or already has all its memory
 		return wanted, nil
 	}

@@ -106,7 +106,7 @@ func collectsFrame(c *conn) bool { return lowWaterOf(c) == maxInSocket }
 // awaitLargeFrames waits until n connections have begun to read a large frame.
 func (h *harness) awaitLargeFrames(n int) {
 	h.t.Helper()
-	reads := func(c *conn) bool { return c.frameDeadline.Load() != 0 }
+	reads := func(c *conn) bool { return c.frames.deadline.Load() != 0 }
 	patiently.Until(h.t, fmt.Sprintf("%d connections read a large frame", n), func() bool { return len(h.srv.conns.matching(reads)) == n })
 }
 

@@ -30,15 +30,15 @@ func (c *conn) writeHeld(response *Response) error {
 		c.close()
 		return err
 	}
-	c.hasHeldResponse = true
+	c.sender.hasHeldResponse = true
 	c.markResponded()
 	return nil
 }
 
 // sendHeld makes the kernel send a response that it holds back.
-func (c *conn) sendHeld() {
-	if c.hasHeldResponse {
-		c.hasHeldResponse = false
-		c.sender.uncorkSocket() // the socket is not corked, but uncorking also pushes out the bytes that were sent with moreFollows
+func (s *sender) sendHeld() {
+	if s.hasHeldResponse {
+		s.hasHeldResponse = false
+		s.uncorkSocket() // the socket is not corked, but uncorking also pushes out the bytes that were sent with moreFollows
 	}
 }

@@ -28,15 +28,15 @@ func (q *responseQueue) intercept(qr *QueuedResponse) (started bool) {
 }
 
 // writeUntilLost sends responses in order. It returns errClosed at the first one that is lost.
-func (c *conn) writeUntilLost(responses []*Response) error {
+func (s *sender) writeUntilLost(responses []*Response) error {
 	for i, response := range responses {
 		if !response.isLost {
 			continue
 		}
-		if err := c.sender.writeAll(responses[:i]); err != nil {
+		if err := s.writeAll(responses[:i]); err != nil {
 			return err
 		}
 		return errClosed
 	}
-	return c.sender.writeAll(responses)
+	return s.writeAll(responses)
 }

@@ -178,7 +178,7 @@ func (s *connSet) admit(c *conn) (evict *conn, refusal string) {
 		s.put(c, connEntry{isCounted: false})
 		return nil, ""
 	}
-	if s.perIP[c.host] >= s.limits.maxFrom(c.host) {
+	if s.perIP[c.peer.host] >= s.limits.maxFrom(c.peer.host) {
 		return nil, tooManyFromAddress
 	}
 	if s.full() && s.mayEvictOthers(c.listener) {
@@ -190,7 +190,7 @@ func (s *connSet) admit(c *conn) (evict *conn, refusal string) {
 		s.conns[evict] = entry
 	}
 	s.put(c, connEntry{isCounted: true})
-	s.perIP[c.host]++
+	s.perIP[c.peer.host]++
 	s.perListener[c.listener.Name]++
 	s.accepted[c.listener.Name]++
 	s.numCounted++
@@ -219,9 +219,9 @@ func (s *connSet) remove(c *conn) {
 	if entry.isCounted {
 		s.numCounted--
 		s.perListener[c.listener.Name]--
-		s.perIP[c.host]--
-		if s.perIP[c.host] == 0 {
-			delete(s.perIP, c.host)
+		s.perIP[c.peer.host]--
+		if s.perIP[c.peer.host] == 0 {
+			delete(s.perIP, c.peer.host)
 		}
 		s.room.Broadcast()
 	}

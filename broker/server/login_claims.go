@@ -83,12 +83,12 @@ func (c *conn) makeClaim() bool {
 	if !c.listener.InterBroker || !c.claimsBrokerAtLogin() {
 		return false
 	}
-	return c.srv.claims.add(c.host, c.number)
+	return c.srv.claims.add(c.peer.host, c.number)
 }
 
 // checkClaim confirms the connection's claim if the login has given it the rights of a broker.
 func (c *conn) checkClaim() {
-	if c.srv.claims.has(c.host, c.number) && c.hasBrokerRights() {
-		c.srv.claims.remove(c.host, c.number)
+	if c.srv.claims.has(c.peer.host, c.number) && c.peer.hasBrokerRights(c.ctx) {
+		c.srv.claims.remove(c.peer.host, c.number)
 	}
 }

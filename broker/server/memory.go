@@ -1,6 +1,8 @@
 package server
 
 import (
+	"context"
+
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -29,18 +31,18 @@ func newBudgets(cfg *Config) budgets {
 }
 
 // budgetsFor returns the budgets for a request.
-func (c *conn) budgetsFor(h *protocol.RequestHeader) *budgets {
-	if c.listener.SASL != nil && c.session == nil { // the SASL login is not complete
-		return &c.srv.unauthenticated
+func (p *peer) budgetsFor(ctx context.Context, h *protocol.RequestHeader) *budgets {
+	if p.listener.SASL != nil && p.session == nil { // the SASL login is not complete
+		return &p.srv.unauthenticated
 	}
-	if c.isBrokersRequest(h) {
-		return &c.srv.brokers
+	if p.isBrokersRequest(ctx, h) {
+		return &p.srv.brokers
 	}
-	return &c.srv.clients
+	return &p.srv.clients
 }
 
 // frameBudgetsFor returns the budgets for the large frame that begins with the given bytes.
 func (c *conn) frameBudgetsFor(firstBytes []byte) *frameBudgets {
 	header := c.headerOf(firstBytes)
-	return &c.budgetsFor(&header).frames
+	return &c.peer.budgetsFor(c.ctx, &header).frames
 }

@@ -77,7 +77,7 @@ func (o *overflow) takes(l *Listener) bool {
 
 // serve starts the reader of a new connection, whether it is admitted at once or not. It does not wait.
 func (o *overflow) serve(c *conn) {
-	if o.srv.conns.locksOut(c.host) {
+	if o.srv.conns.locksOut(c.peer.host) {
 		c.logFailure("connection refused", tooManyFromAddress)
 		c.close()
 		return
@@ -114,7 +114,7 @@ func (o *overflow) add(c *conn) (victim *conn) {
 		return nil
 	}
 	c.overflowEntry = e
-	o.recordSignLocked(e, atBrokerAddress, o.isBrokerAddress(c.host))
+	o.recordSignLocked(e, atBrokerAddress, o.isBrokerAddress(c.peer.host))
 	if o.size() <= o.srv.cfg.OverflowConnections {
 		return nil
 	}
@@ -187,7 +187,7 @@ func (o *overflow) decideWaiting() (done bool) {
 func (o *overflow) decide(e *overflowEntry) {
 	defer close(e.decided)
 	c := e.conn
-	if pause := o.srv.countForAddressRate(c.listener, c.host); pause != 0 {
+	if pause := o.srv.countForAddressRate(c.listener, c.peer.host); pause != 0 {
 		o.refuse(e, tooFastFromAddress, pause)
 		return
 	}
@@ -207,7 +207,7 @@ func (o *overflow) refuse(e *overflowEntry, why string, pause time.Duration) {
 		c.logFailure("connection refused", why)
 		time.AfterFunc(pause, c.close)
 	})
-	fromBrokerAddress := o.isBrokerAddress(c.host)
+	fromBrokerAddress := o.isBrokerAddress(c.peer.host)
 	o.recordSignLocked(e, atBrokerAddress, fromBrokerAddress)
 	if fromBrokerAddress {
 		e.decision = stateTolerated

@@ -26,7 +26,7 @@ func (c *conn) waitBeforeLogin() error {
 	// Look again after each pause. A broker that has just registered is known only after the next read of the registrations, and
 	// the address may have had too many claims. The loop also ends when the connection is admitted, which sets c.overflowEntry to nil.
 	for pause := 10 * time.Millisecond; c.overflowEntry != nil; pause *= 2 {
-		if c.srv.isKnownBroker(c.host) {
+		if c.srv.isKnownBroker(c.peer.host) {
 			c.srv.overflow.recordSign(c.overflowEntry, atBrokerAddress, true)
 			return nil
 		}
@@ -52,10 +52,10 @@ func (c *conn) passOverflow(h *protocol.RequestHeader) error {
 		return c.closeUnadmitted(nil)
 	}
 	// The connection is waiting or tolerated, so only a broker's requests pass at once.
-	if h.Key == protocol.SaslHandshake && c.session != nil {
+	if h.Key == protocol.SaslHandshake && c.peer.session != nil {
 		return nil // the connection has passed waitBeforeLogin and logged in, so it may also re-authenticate
 	}
-	ofBroker := c.isBrokersRequest(h) || c.isBrokersClientRequest(h)
+	ofBroker := c.peer.isBrokersRequest(c.ctx, h) || c.isBrokersClientRequest(h)
 	c.srv.overflow.recordSign(e, actsAsBroker, ofBroker)
 	if ofBroker {
 		return nil
@@ -68,7 +68,7 @@ func (c *conn) passOverflow(h *protocol.RequestHeader) error {
 func (c *conn) isBrokersClientRequest(h *protocol.RequestHeader) bool {
 	// An application may have a number as its client id, too.
 	hasBrokerClientID := h.ClientID == protocol.RelayClientID || (isBrokerID(h.ClientID) && c.overflowEntry.hasBrokerSoftware)
-	return hasBrokerClientID && c.hasBrokerRights()
+	return hasBrokerClientID && c.peer.hasBrokerRights(c.ctx)
 }
 
 // awaitAdmissionOrClose treats the connection as a client's, which may go on only if it is admitted. It has three outcomes:

@@ -42,7 +42,7 @@ func (s *Server) handshakesFor(c *conn) *pendingHandshakes {
 	if isBrokerListener {
 		return &s.brokerHandshakes
 	}
-	if s.clientHandshakes.isBusy() && (s.isKnownBroker(c.host) || c.makeClaim()) {
+	if s.clientHandshakes.isBusy() && (s.isKnownBroker(c.peer.host) || c.makeClaim()) {
 		return &s.brokerHandshakes
 	}
 	return &s.clientHandshakes

@@ -23,7 +23,7 @@ func (handler ProbeHandler) accepts(c *conn, h protocol.RequestHeader, body []by
 	}
 	authenticating := c.auth != nil
 	// serve writes directly to the connection, so no earlier response may still be queued.
-	return !authenticating && c.responses.empty() && c.hasBrokerRights()
+	return !authenticating && c.responses.empty() && c.peer.hasBrokerRights(c.ctx)
 }
 
 // serve responds at once. A probe waits for no quota and for no memory: clients could use these up, and the other
@@ -42,7 +42,7 @@ func (handler ProbeHandler) serve(c *conn, h protocol.RequestHeader, body []byte
 		result := handler(content)
 		resp.UnknownTags.Set(tag, result)
 		if len(result) > 0 {
-			c.srv.overflow.probers.add(c.host)
+			c.srv.overflow.probers.add(c.peer.host)
 		}
 	})
 	p := newResponse(c.srv.pool)

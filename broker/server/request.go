@@ -72,7 +72,7 @@ type ConnRef struct{ c *conn }
 // IsIdleNonProducer reports whether the connection has been silent for d, and has never had a Produce request. Closing such a
 // connection cannot leave the client unsure whether its records were written.
 func (r ConnRef) IsIdleNonProducer(d time.Duration) bool {
-	return !r.c.produced.Load() && time.Now().UnixNano()-r.c.lastActive.Load() >= int64(d)
+	return !r.c.peer.produced.Load() && time.Now().UnixNano()-r.c.lastActive.Load() >= int64(d)
 }
 
 // Close closes the connection in the same way as an idle one.

@@ -25,7 +25,7 @@ func (c *conn) logRequest(began time.Time, h protocol.RequestHeader, size int) {
 		slog.String("client_id", string(h.ClientID)),
 		slog.String("client", c.net.RemoteAddr().String()),
 		slog.String("listener", c.listener.Name),
-		slog.String("principal", c.principal.String()),
+		slog.String("principal", c.peer.principal.String()),
 		slog.Int("bytes", size),
 		slog.Duration("took", time.Since(began)))
 }

@@ -18,14 +18,14 @@ func (c *conn) authenticate(first []byte) error {
 	if c.listener.SASL == nil {
 		return nil
 	}
-	c.auth = &saslExchange{conn: c, state: &authenticator{mechanisms: c.listener.SASL, previous: c.session}}
+	c.auth = &saslExchange{conn: c, state: &authenticator{mechanisms: c.listener.SASL, previous: c.peer.session}}
 	defer func() { c.auth = nil }()
 	s, err := c.auth.run(first)
 	if err != nil {
 		return err
 	}
-	c.session = s
-	c.principal = s.identity.Principal
+	c.peer.session = s
+	c.peer.principal = s.identity.Principal
 	return nil
 }
 
@@ -99,7 +99,7 @@ func (x *saslExchange) refuse(step authStep) error {
 	c, f := x.conn, step.failed
 	entry := failure{
 		what:      "authentication failed",
-		host:      c.host,
+		host:      c.peer.host,
 		listener:  c.listener.Name,
 		mechanism: x.state.mechanism,
 		user:      f.user,

@@ -21,7 +21,7 @@ func (c *conn) writeResponses(responses []*Response) error {
 	// A consumer that reads a backlog must pause before its next request, to leave the disk to the producers. A follower is not
 	// paused: producers wait for it, and it limits its own rate.
 	backlogBytes := c.sender.backlogBytes(responses)
-	if backlogBytes > 0 && !c.isFollower {
+	if backlogBytes > 0 && !c.peer.isFollower {
 		// Begin the pause now, because the reader may read the next request before the flusher has sent the responses.
 		const tookSoFar = 0
 		c.throttledUntil.extend(backlogPause(backlogBytes, tookSoFar))
@@ -33,7 +33,7 @@ func (c *conn) writeResponses(responses []*Response) error {
 	for _, response := range responses {
 		c.client.CountResponse(response.Size())
 	}
-	err := c.writeUntilLost(responses)
+	err := c.sender.writeUntilLost(responses)
 	if err != nil {
 		c.close()
 		return err

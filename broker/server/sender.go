@@ -33,6 +33,8 @@ type sender struct {
 	err    error   // the error of the last callback
 	more   bool    // further bytes follow at once
 
+	hasHeldResponse bool // the kernel holds back the last response; only the reader uses this field, see conn.shouldHold
+
 	// While producers are active, the sender sends a backlog in small pieces, so that it does not slow them down (backlog.go).
 	isBacklog bool // the current responses are such a backlog
 	producers *pacing.Producers

@@ -18,7 +18,9 @@ type session struct {
 }
 
 // ByToken reports whether the client has authenticated by delegation token.
-func (r *Request) ByToken() bool { return r.conn.session != nil && r.conn.session.identity.ByToken }
+func (r *Request) ByToken() bool {
+	return r.conn.peer.session != nil && r.conn.peer.session.identity.ByToken
+}
 
 // setExpiry lets the session expire with its credential, or after longest, whichever comes first. A longest of 0 means no limit.
 func (s *session) setExpiry(longest time.Duration, now time.Time) {

@@ -145,7 +145,9 @@ func TestHalfReadFramesFinish(t *testing.T) {
 			}()
 		}
 		time.Sleep(time.Second)
-		begun := h.srv.conns.matching(func(c *conn) bool { return c.frameDeadline.Load() != 0 && c.largeFrame.received.Load() > 128<<10 })
+		begun := h.srv.conns.matching(func(c *conn) bool {
+			return c.frames.deadline.Load() != 0 && c.frames.largeFrame.received.Load() > 128<<10
+		})
 		if len(begun)*len(request) > limit {
 			t.Errorf("%d frames have their whole memory, which is more than the limit", len(begun))
 		}

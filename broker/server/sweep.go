@@ -67,7 +67,7 @@ func (c *conn) timeoutAt(at time.Time) connTimeout {
 	if maxIdle := c.srv.cfg.MaxIdle; maxIdle > 0 && now-c.lastActive.Load() > int64(maxIdle) {
 		return timedOutSilent
 	}
-	if due := c.frameDeadline.Load(); due != 0 && now > due {
+	if due := c.frames.deadline.Load(); due != 0 && now > due {
 		return timedOutInFrame
 	}
 	if due := c.handshakeDeadline.Load(); due != 0 && now > due {

@@ -112,7 +112,7 @@ func (r *Request) begin() {
 
 // timingAfterHandler returns the times of a request whose handler has done its part.
 func (r *Request) timingAfterHandler() timing {
-	t := timing{stats: r.route.stats.of(r.conn.isFollower), key: r.Header.Key, version: r.Header.Version, weight: r.weight}
+	t := timing{stats: r.route.stats.of(r.conn.peer.isFollower), key: r.Header.Key, version: r.Header.Version, weight: r.weight}
 	if t.version < 0 || int(t.version) >= len(t.stats.versions) {
 		t.version = 0 // ApiVersions also responds to unsupported versions, which have no counter of their own
 	}

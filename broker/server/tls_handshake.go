@@ -91,7 +91,7 @@ func (s *tlsSocket) isTCP() bool { return s.owner.frames.raw != nil }
 func (s *tlsSocket) identify(state tls.ConnectionState) (err error) {
 	c := s.owner
 	if !strings.HasPrefix(c.listener.Protocol, "SASL_") {
-		c.principal, err = c.listener.TLS.Principal(state)
+		c.peer.principal, err = c.listener.TLS.Principal(state)
 	}
 	return err
 }

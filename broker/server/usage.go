@@ -76,7 +76,7 @@ func (c *conn) usageOf(r *Request) (u usage) {
 	if quotas == nil || !quotas.Any() {
 		return u
 	}
-	if c.isFollower || r.BetweenBrokers() {
+	if c.peer.isFollower || r.BetweenBrokers() {
 		return u
 	}
 	if c.quotaClient == nil {
