@@ -55,7 +55,7 @@ func (c *Copy) targetBeginsLater(sourceStart, sourceLocalStart int64) bool {
 // By their epochs the logs still agree up to 10, but only the target has the offsets 5 to 9.
 func (c *Copy) lowerToSharedBatch(start, end int64) (int64, error) {
 	for {
-		h, found, err := c.target.lastBatchBelow(end)
+		h, found, err := c.target.segments.lastBatchBelow(end)
 		if err != nil {
 			return end, err
 		}
@@ -81,13 +81,13 @@ func (c *Copy) lowerToSharedBatch(start, end int64) (int64, error) {
 }
 
 // lastBatchBelow returns the last batch that ends below an offset. Nobody may change the log meanwhile.
-func (l *Log) lastBatchBelow(offset int64) (last header, found bool, err error) {
-	list := l.segments.list()
+func (sl *segmentList) lastBatchBelow(offset int64) (last header, found bool, err error) {
+	list := sl.list()
 	// Begin with the segment that contains offset-1, and go back while no batch is found.
 	for i := indexOfSegment(list, offset-1); i >= 0 && !found; i-- {
 		last, found, err = list[i].lastBatchBelow(offset)
 		if err != nil {
-			return header{}, false, l.status.storageError("reading", err)
+			return header{}, false, sl.dir.status.storageError("reading", err)
 		}
 	}
 	return last, found, nil

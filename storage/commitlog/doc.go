@@ -31,7 +31,7 @@
 // # Parts
 //
 // A [Log] appends, truncates, closes and reports its offsets. Its parts do the rest: [Reader],
-// [Metadata], [Producers], [Flusher], [Limit], [Tier], [Retention] and [Compactor]. [Open] loads a log and
+// [Metadata], [Producers], [Flusher], [Limit], [Tier], [Retention], [Compactor] and [Checker]. [Open] loads a log and
 // recovers it after a crash. A [Copy] moves it to another directory while it is in use. All logs
 // of a broker share one [FileCache].
 //
@@ -45,7 +45,7 @@
 // # Damage
 //
 // A disk can return wrong bytes. A "verifier" checks the batches of a segment for all who pass them on: reads, compaction, uploads,
-// moves, the recovery and [Log.Scrub]. Only the newest records go out unchecked, because they come from memory. A "hole" is a range of
+// moves, the recovery and [Checker.Scrub]. Only the newest records go out unchecked, because they come from memory. A "hole" is a range of
 // offsets without a batch, as compaction leaves them. What a check finds enters the log's list of damage, and [Log.Repair] ends it.
 // docs/design/damage.md has the reasons.
 //

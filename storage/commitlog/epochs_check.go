@@ -11,8 +11,8 @@ import (
 
 // VerifyEpochs checks the batches on both sides of each change of the leader epoch from an offset on, and the last batch. If one
 // contradicts the list of epochs, the error wraps ErrDamaged. Otherwise EndOffsetForEpoch is right about that part of the log.
-func (l *Log) VerifyEpochs(from int64) error {
-	entries, end := l.Metadata.epochsAndEnd()
+func (c *Checker) VerifyEpochs(from int64) error {
+	entries, end := c.metadata.epochsAndEnd()
 	offsets := []int64{end - 1}
 	for _, e := range entries {
 		if e.offset >= from {
@@ -20,14 +20,14 @@ func (l *Log) VerifyEpochs(from int64) error {
 		}
 	}
 	for _, offset := range offsets {
-		if offset < l.LocalStartOffset() || offset >= end {
+		if offset < c.offsets.localStart() || offset >= end {
 			continue
 		}
-		err := l.segments.retryIfReplaced(func(list []*segment) error {
-			return l.reportFrom(segmentsFrom(list, offset)[0], func(v *view) (*damage, error) { return v.findContradiction(offset) })
+		err := c.segments.retryIfReplaced(func(list []*segment) error {
+			return c.reportFrom(segmentsFrom(list, offset)[0], func(v *view) (*damage, error) { return v.findContradiction(offset) })
 		})
 		if err != nil {
-			return l.status.storageError("checking the leader epochs", err)
+			return c.status.storageError("checking the leader epochs", err)
 		}
 	}
 	return nil
@@ -60,22 +60,22 @@ func (v *view) pieceAt(offset int64) (piece, error) {
 // DistrustEpochsAbove takes the partition's current leader epoch. No batch can have a later one. If only the log's last batch has, a
 // recovery has believed a damaged header. That epoch then leaves the list, and the batch counts as damaged. If only the list
 // has it, the batch is right.
-func (l *Log) DistrustEpochsAbove(current int32) {
-	if !l.epochs.hasEpochOrLater(current + 1) {
+func (c *Checker) DistrustEpochsAbove(current int32) {
+	if !c.epochs.hasEpochOrLater(current + 1) {
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.distrustEpochsAbove(current)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.distrustEpochsAbove(current)
 }
 
 // distrustEpochsAbove takes the latest leader epoch that the log's last batch can have. The caller holds mu.
-func (l *Log) distrustEpochsAbove(limit int32) {
-	latest, _ := l.epochs.latest()
-	if latest.epoch <= limit || latest.offset < l.LocalStartOffset() || l.status.checkOpen() != nil {
+func (c *Checker) distrustEpochsAbove(limit int32) {
+	latest, _ := c.epochs.latest()
+	if latest.epoch <= limit || latest.offset < c.offsets.localStart() || c.status.checkOpen() != nil {
 		return
 	}
-	v, err := l.openView(segmentsFrom(l.segments.list(), latest.offset)[0])
+	v, err := c.openView(segmentsFrom(c.segments.list(), latest.offset)[0])
 	if err != nil {
 		return
 	}
@@ -83,49 +83,49 @@ func (l *Log) distrustEpochsAbove(limit int32) {
 	p, err := v.pieceAt(latest.offset)
 	if err == nil && p.damage != nil && p.damage.Kind == contradiction && p.size > 0 && p.epoch <= limit {
 		_ = v.report(p.damage) // its repair checks the rest of the segment
-		list := slices.Clone(l.epochs.entries[:len(l.epochs.entries)-1])
+		list := slices.Clone(c.epochs.entries[:len(c.epochs.entries)-1])
 		if len(list) == 0 || list[len(list)-1].epoch < p.epoch {
 			list = append(list, epochStart{p.epoch, latest.offset})
 		}
-		_ = l.Metadata.setEpochs(list) // a failure stops the log
+		_ = c.metadata.setEpochs(list) // a failure stops the log
 		return
 	}
-	if err != nil || p.damage != nil || p.nextOffset() != l.EndOffset() {
+	if err != nil || p.damage != nil || p.nextOffset() != c.offsets.end.Load() {
 		return
 	}
-	l.Metadata.dropEmptyEpoch(latest.offset)
-	if len(l.epochs.entries) == 0 { // an empty list contradicts no batch, so the repair would keep this one
-		l.epochs.replace([]epochStart{{epoch: 0, offset: latest.offset}})
+	c.metadata.dropEmptyEpoch(latest.offset)
+	if len(c.epochs.entries) == 0 { // an empty list contradicts no batch, so the repair would keep this one
+		c.epochs.replace([]epochStart{{epoch: 0, offset: latest.offset}})
 	}
-	_ = l.Metadata.saveEpochs() // after a failure, the next append tries again
+	_ = c.metadata.saveEpochs() // after a failure, the next append tries again
 	_ = v.report(v.contradict(p.header, "the batch has leader epoch %d, and the partition had only reached %d", p.epoch, limit))
 }
 
 // rebuildEpochs makes the list agree with the batches on the disk. Epochs ascend along a log, so a bisection finds their changes with few
 // reads. If they do not ascend, as after the loss of a cluster's metadata, no list can agree, and the epochs are no longer checked.
-func (l *Log) rebuildEpochs() error {
-	l.syncMu.Lock() // keeps the segments as they are
-	defer l.syncMu.Unlock()
-	search := epochSearch{core: &l.core}
-	first, found, err := search.batchFrom(l.LocalStartOffset())
+func (c *Checker) rebuildEpochs() error {
+	c.syncMu.Lock() // keeps the segments as they are
+	defer c.syncMu.Unlock()
+	search := epochSearch{core: c.core}
+	first, found, err := search.batchFrom(c.offsets.localStart())
 	if !found {
 		return err
 	}
 	search.changes = []epochChange{{before: header{last: math.MinInt64}, first: first}}
-	end := l.EndOffset()
+	end := c.offsets.end.Load()
 	if err := search.bisect(first, end); err != nil {
 		return err
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if search.descends {
-		l.ignoresEpochs.Store(true)
+		c.ignoresEpochs.Store(true)
 		return nil
 	}
-	if err := l.status.checkOpen(); err != nil {
+	if err := c.status.checkOpen(); err != nil {
 		return err
 	}
-	return l.Metadata.setEpochs(search.correct(l.epochs.entries, end))
+	return c.metadata.setEpochs(search.correct(c.epochs.entries, end))
 }
 
 // epochSearch finds the batches at which the leader epoch changes.

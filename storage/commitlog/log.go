@@ -39,6 +39,7 @@ type Log struct {
 	Tier      Tier
 	Retention Retention
 	Compactor Compactor
+	Checker   Checker
 	limit     Limit
 	appender  appender
 
@@ -116,6 +117,7 @@ func newLog(o Options) *Log {
 		deleted:  deletedFiles{core: c, snapshots: &producers.snapshots},
 	}
 	l.Compactor = Compactor{core: c, producers: producers, flusher: flusher, deleted: &l.Retention.deleted}
+	l.Checker = Checker{core: c, metadata: metadata}
 
 	l.mu.producers = producers
 	l.cfg.Store(o.Config)

@@ -5,7 +5,13 @@ import (
 	"io"
 )
 
-// ScrubStep is the result of Log.Scrub.
+// Checker searches a log for damage, and corrects a list of leader epochs that contradicts the batches.
+type Checker struct {
+	*core
+	metadata *Metadata
+}
+
+// ScrubStep is the result of Checker.Scrub.
 type ScrubStep struct {
 	Next  int64 // the offset at which the next step begins
 	Bytes int64 // how many bytes were read
@@ -14,28 +20,28 @@ type ScrubStep struct {
 
 // Scrub checks about maxBytes of the log from an offset on, with their index entries. It reads the batches from the disk, and leaves
 // the page cache as it is. Damage is no error: the log reports it. Errors wrap kerr.KafkaStorageError.
-func (l *Log) Scrub(from int64, maxBytes int) (step ScrubStep, err error) {
-	if from <= l.BaseOffset() && l.EndOffset() > 0 {
-		if err := l.Metadata.scrubEpochsFile(); err != nil {
-			return ScrubStep{Next: from}, l.status.storageError("scrubbing", err)
+func (c *Checker) Scrub(from int64, maxBytes int) (step ScrubStep, err error) {
+	if from <= c.segments.list()[0].base && c.offsets.end.Load() > 0 {
+		if err := c.metadata.scrubEpochsFile(); err != nil {
+			return ScrubStep{Next: from}, c.status.storageError("scrubbing", err)
 		}
 	}
-	err = l.segments.retryIfReplaced(func(list []*segment) (err error) {
+	err = c.segments.retryIfReplaced(func(list []*segment) (err error) {
 		step = ScrubStep{Next: max(from, list[0].base)}
-		if step.Next < l.EndOffset() {
-			step, err = l.scrubSegment(segmentsFrom(list, step.Next)[0], step.Next, int64(maxBytes))
+		if step.Next < c.offsets.end.Load() {
+			step, err = c.scrubSegment(segmentsFrom(list, step.Next)[0], step.Next, int64(maxBytes))
 		}
 		return err
 	})
 	if err != nil {
-		return ScrubStep{Next: from}, l.status.storageError("scrubbing", err)
+		return ScrubStep{Next: from}, c.status.storageError("scrubbing", err)
 	}
-	step.Done = step.Next >= l.EndOffset()
+	step.Done = step.Next >= c.offsets.end.Load()
 	return step, nil
 }
 
-func (l *Log) scrubSegment(s *segment, from, maxBytes int64) (ScrubStep, error) {
-	view, err := l.openUncachedView(s)
+func (c *Checker) scrubSegment(s *segment, from, maxBytes int64) (ScrubStep, error) {
+	view, err := c.openUncachedView(s)
 	if err != nil {
 		return ScrubStep{}, err
 	}
