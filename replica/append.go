@@ -57,7 +57,7 @@ func (p *Partition) append(records []byte, req AppendRequest) (AppendResult, err
 	if req.Origin == record.Client && req.Writer != AdminClient && p.internal {
 		return AppendResult{}, fmt.Errorf("append to internal topic %s: %w", p.tp.Topic, kerr.InvalidTopicException)
 	}
-	r, err := p.roleForAppend(req)
+	r, err := p.roleState.roleForAppend(req)
 	if err != nil {
 		return AppendResult{}, err
 	}
@@ -82,7 +82,7 @@ func (p *Partition) append(records []byte, req AppendRequest) (AppendResult, err
 		}
 		disk := r.log.Disk()
 		if err := disk.BeginAppend(len(b)); err != nil { // fails, for example, if too many bytes wait for the disk
-			return AppendResult{}, p.diskRefusal(r.log, b, err)
+			return AppendResult{}, p.roleState.diskRefusal(r.log, b, err)
 		}
 		defer disk.EndAppend(len(b))
 	}
@@ -91,11 +91,11 @@ func (p *Partition) append(records []byte, req AppendRequest) (AppendResult, err
 
 // diskRefusal returns the error for a batch that the disk refuses for now. If a mirror has also made the topic read-only, the
 // producer gets that error instead, because it would retry in vain.
-func (p *Partition) diskRefusal(log *commitlog.Log, b record.Batch, diskErr error) error {
-	if err := p.roleState.checkWritable(log, b); err != nil {
-		return fmt.Errorf("append to %v: %w", p.tp, err)
+func (s *roleState) diskRefusal(log *commitlog.Log, b record.Batch, diskErr error) error {
+	if err := s.checkWritable(log, b); err != nil {
+		return fmt.Errorf("append to %v: %w", s.tp, err)
 	}
-	return fmt.Errorf("append to %v: %w", p.tp, diskErr)
+	return fmt.Errorf("append to %v: %w", s.tp, diskErr)
 }
 
 // appendValidated writes a batch that has passed validation, wakes the waiting requests, and applies flush.messages.
@@ -113,11 +113,11 @@ func (p *Partition) appendValidated(b record.Batch, appendTime int64, cfg *confi
 		p.watchers.notify(Appends, req.Wakeups)
 	}
 	// A duplicate waits for the disk, too: the original may not be there yet.
-	if err := p.flush(written.role, cfg, info.LastOffset+1, req.Acks); err != nil {
+	if err := p.Committer.flush(written.role, cfg, info.LastOffset+1, req.Acks); err != nil {
 		return AppendResult{}, err
 	}
 	if written.needsCover && !req.DefersCover {
-		if err := p.awaitCover(written.role, info.LastOffset+1); err != nil {
+		if err := p.Committer.awaitCover(written.role, info.LastOffset+1); err != nil {
 			return AppendResult{}, err
 		}
 	}
@@ -137,21 +137,21 @@ func (p *Partition) appendValidated(b record.Batch, appendTime int64, cfg *confi
 }
 
 // roleForAppend returns this broker's role, with the leader epoch, the ISR and the log, if that role allows the append.
-func (p *Partition) roleForAppend(req AppendRequest) (*role, error) {
-	r := p.roleState.Load()
+func (s *roleState) roleForAppend(req AppendRequest) (*role, error) {
+	r := s.Load()
 	var err error
 	if req.Origin == record.Coordinator {
 		// A coordinator's state is valid only if this broker has led without interruption since the coordinator began.
-		err = r.checkAppendSince(p.tp, req.LedSince)
+		err = r.checkAppendSince(s.tp, req.LedSince)
 	} else {
-		err = r.checkLeader(p.tp, NoEpoch)
+		err = r.checkLeader(s.tp, NoEpoch)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if req.Acks == AcksAll && !r.enoughInSync() {
 		return nil, fmt.Errorf("append to %v: in-sync replicas %v, min.insync.replicas is %d: %w",
-			p.tp, r.isr, r.log.Config().MinInsyncReplicas, kerr.NotEnoughReplicas)
+			s.tp, r.isr, r.log.Config().MinInsyncReplicas, kerr.NotEnoughReplicas)
 	}
 	return r, nil
 }
@@ -168,7 +168,7 @@ type writtenBatch struct {
 func (p *Partition) appendUnderLock(b record.Batch, req AppendRequest) (writtenBatch, error) {
 	p.roleState.logMu.RLock()
 	defer p.roleState.logMu.RUnlock()
-	r, err := p.roleForAppend(req)
+	r, err := p.roleState.roleForAppend(req)
 	if err != nil {
 		return writtenBatch{}, err
 	}
@@ -231,26 +231,26 @@ func (req *AppendRequest) write(log commitlog.Writer, b record.Batch, leaderEpoc
 //
 // cfg is the configuration from before the append. If flush.messages has changed since, the lower value counts. For example,
 // after a change to 1 the high watermark waits for a sync of these records, although cfg asks for none.
-func (p *Partition) flush(r *role, cfg *config.Topic, upTo int64, acks int16) error {
+func (c *Committer) flush(r *role, cfg *config.Topic, upTo int64, acks int16) error {
 	log := r.log
 	if log.EndOffset()-log.Flusher.SyncedOffset() < min(cfg.FlushMessages, log.Config().FlushMessages) {
 		return nil
 	}
 	if acks != AcksLeader {
-		p.shared.syncer.request(&p.Committer)
+		c.shared.syncer.request(c)
 		return nil
 	}
 	if err := log.Flusher.Sync(upTo); err != nil {
-		return p.roleState.translateLogError(err)
+		return c.roleState.translateLogError(err)
 	}
-	return p.afterDiskWait(r)
+	return c.afterDiskWait(r)
 }
 
 // afterDiskWait commits what an append in the role r has waited for. It fails if the leadership has ended meanwhile.
-func (p *Partition) afterDiskWait(r *role) error {
-	if !p.roleState.Load().hasLedSince(r.leaderEpoch) {
-		return fmt.Errorf("append to %v: leader epoch %d has ended: %w", p.tp, r.leaderEpoch, kerr.NotLeaderForPartition)
+func (c *Committer) afterDiskWait(r *role) error {
+	if !c.roleState.Load().hasLedSince(r.leaderEpoch) {
+		return fmt.Errorf("append to %v: leader epoch %d has ended: %w", c.roleState.tp, r.leaderEpoch, kerr.NotLeaderForPartition)
 	}
-	p.Committer.updateHighWatermark()
+	c.updateHighWatermark()
 	return nil
 }

@@ -18,11 +18,11 @@ func (r *role) makeAcknowledgeable() error {
 }
 
 // awaitCover waits until the offsets below upTo are covered, and commits them if it can. r is the role of their append.
-func (p *Partition) awaitCover(r *role, upTo int64) error {
+func (c *Committer) awaitCover(r *role, upTo int64) error {
 	if err := r.log.Limit().Cover(upTo); err != nil {
-		return p.roleState.translateLogError(err)
+		return c.roleState.translateLogError(err)
 	}
-	return p.afterDiskWait(r)
+	return c.afterDiskWait(r)
 }
 
 // NotifyCovered is like NotifyAt, but waits only until the offsets below offset are covered.

@@ -91,7 +91,7 @@ func (r *Replicas) DescribeLog(tp protocol.TopicPartition) (logend.Log, error) {
 func describeLog(p *Partition, log *commitlog.Log) logend.Log {
 	described := p.shared.doubts.describe(log)
 	described.Waits = p.roleState.Load().pendingElection != nil
-	described.Waited = p.electionStopwatch.elapsed()
+	described.Waited = p.roleState.electionStopwatch.elapsed()
 	known := p.knownLeaderEpoch() // after the log's end, so that a new leader cannot have come in between
 	described.HasFutureEpoch = known >= 0 && described.End.Epoch > known
 	return described

@@ -113,5 +113,5 @@ func (f *fetcher) askLeaderEnds(ctx context.Context) error {
 // elected later, its wait for absent replicas must count from 0, and not from an earlier election.
 func (f *fetcher) onLeaderEnd(fp *fetchedPartition, end int64) {
 	f.inDoubt[fp].leaderEnd = end
-	fp.partition.electionStopwatch.reset()
+	fp.partition.roleState.electionStopwatch.reset()
 }

@@ -104,7 +104,7 @@ func (e *elections) becomeLeader(a acceptance) bool {
 	defer e.events.deliver()
 	p.roleState.changeMu.Lock()
 	defer p.roleState.changeMu.Unlock()
-	next, err := p.setRole(func(current *role) (*role, error) {
+	next, err := p.swapper.setRole(func(current *role) (*role, error) {
 		if current != elected {
 			return nil, nil // keep the newer role
 		}
@@ -116,7 +116,7 @@ func (e *elections) becomeLeader(a acceptance) bool {
 		leaderRole := *elected // a copy, because roles are immutable
 		switch {
 		case a.gap.Exists() && a.remedy == appendLater:
-			leaderRole.laterGap = p.postponeGap(elected.log, a.gap)
+			leaderRole.laterGap = p.roleState.postponeGap(elected.log, a.gap)
 		case a.confirmed || a.gap.Exists():
 			e.shared.doubts.clear(elected.log)
 		default:

@@ -40,7 +40,7 @@ func (r *Replicas) AwaitsElection(topic string) bool {
 }
 
 // trackWait describes the wait of an undecided election. facts.Logs describes the replicas' logs, and d.Absent lists the replicas
-// that have not responded. If the wait has a time limit, trackWait starts p.electionStopwatch. Otherwise it resets the stopwatch.
+// that have not responded. If the wait has a time limit, trackWait starts the partition's electionStopwatch. Otherwise it resets it.
 func (e *elections) trackWait(p *Partition, facts election.Partition, d election.Decision) replicastatus.Wait {
 	wait := replicastatus.Wait{
 		Topic:     p.tp.Topic,
@@ -51,10 +51,10 @@ func (e *elections) trackWait(p *Partition, facts election.Partition, d election
 		Since:     time.Now(),
 	}
 	if !d.Limited {
-		p.electionStopwatch.reset()
+		p.roleState.electionStopwatch.reset()
 		return wait
 	}
-	p.electionStopwatch.start()
+	p.roleState.electionStopwatch.start()
 	wait.Until = time.Now().Add(d.Remaining)
 	return wait
 }

@@ -73,7 +73,7 @@ func (m *mover) switchToCopy(move *storage.Move) error {
 		return err
 	}
 	p.roleState.changeMu.Lock()
-	next, err := p.replaceLog(move)
+	next, err := p.swapper.replaceLog(move)
 	if err == nil {
 		m.fetchers.assign(p, next)
 	}
@@ -106,20 +106,20 @@ func catchUp(move *storage.Move) (done bool, err error) {
 }
 
 // replaceLog makes the partition use the log of a move, and returns the new role, which differs only in its log.
-func (p *Partition) replaceLog(move *storage.Move) (next *role, err error) {
-	p.roleState.logMu.Lock()
-	next, err = p.replaceLogLocked(move)
-	p.roleState.logMu.Unlock()
+func (s *roleSwapper) replaceLog(move *storage.Move) (next *role, err error) {
+	s.roleState.logMu.Lock()
+	next, err = s.replaceLogLocked(move)
+	s.roleState.logMu.Unlock()
 	if err != nil {
 		return nil, err
 	}
-	p.Committer.announce(next, allChanges, nil)
+	s.committer.announce(next, allChanges, nil)
 	return next, nil
 }
 
-func (p *Partition) replaceLogLocked(move *storage.Move) (*role, error) {
+func (s *roleSwapper) replaceLogLocked(move *storage.Move) (*role, error) {
 	old := move.From()
-	r := p.roleState.Load()
+	r := s.roleState.Load()
 	switch {
 	case r.goneErr != nil || r.log != old: // the partition no longer uses the old log
 		return nil, errCannotSwitchYet
@@ -147,12 +147,12 @@ func (p *Partition) replaceLogLocked(move *storage.Move) (*role, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.roleState.swapMu.Lock()
-	defer p.roleState.swapMu.Unlock()
-	next := *p.roleState.Load() // not r, because a change of the ISR may have replaced the role meanwhile
+	s.roleState.swapMu.Lock()
+	defer s.roleState.swapMu.Unlock()
+	next := *s.roleState.Load() // not r, because a change of the ISR may have replaced the role meanwhile
 	next.log = log
 	log.AdvanceHighWatermark(old.HighWatermark())
-	p.roleState.Store(&next)
-	p.Committer.advanceLocked(&next) // advances a leader's high watermark, if it can
+	s.roleState.Store(&next)
+	s.committer.advanceLocked(&next) // advances a leader's high watermark, if it can
 	return &next, nil
 }

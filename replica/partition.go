@@ -20,7 +20,7 @@ const NoEpoch int32 = -1
 // Partition is one partition that this broker has a replica of. After its deletion, all methods
 // of a Partition that was looked up earlier return errors.
 //
-// The methods of Partition serve the requests of clients, and change the role. All other work is done by its "parts", which are the
+// The methods of Partition serve the requests of clients. All other work is done by its "parts", which are the
 // fields from roleState to copier. A part has pointers to the parts that it needs, but none to the Partition.
 // New work that has state of its own belongs in a new part.
 //
@@ -34,12 +34,12 @@ type Partition struct {
 	roleState roleState
 	watchers  watchers
 	Committer Committer
+	swapper   roleSwapper
 	tracker   followerTracker
 	copier    copier
 
-	fetcher           *fetcher         // nil unless this broker is a follower; guarded by fetcherPool.mu
-	electionStopwatch stopwatch        // how long an election has waited for absent replicas; see elections.trackWait
-	upheld            upheldObjections // the objections of followers that have ended a leadership of this broker
+	fetcher *fetcher         // nil unless this broker is a follower; guarded by fetcherPool.mu
+	upheld  upheldObjections // the objections of followers that have ended a leadership of this broker
 
 	gapList atomic.Pointer[gapList] // the last result of Replicas.Gaps, or nil
 	misses  atomic.Pointer[[]miss]  // the latest fetches of deleted records, or nil; replaced, and never changed in place
@@ -88,6 +88,7 @@ func newPartition(tp protocol.TopicPartition, s *shared) *Partition {
 	p.roleState.Store(noRole)
 	p.roleState.resignedEpoch.Store(-1)
 	p.Committer = Committer{shared: s, roleState: &p.roleState, watchers: &p.watchers}
+	p.swapper = roleSwapper{shared: s, roleState: &p.roleState, watchers: &p.watchers, committer: &p.Committer}
 	p.tracker = followerTracker{shared: s, roleState: &p.roleState, watchers: &p.watchers, committer: &p.Committer}
 	p.copier = copier{shared: s, roleState: &p.roleState, watchers: &p.watchers, committer: &p.Committer}
 	return p

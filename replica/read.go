@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster/logend"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
@@ -63,7 +64,7 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 
 // checkRead returns an error if the role r cannot serve a read.
 func (p *Partition) checkRead(r *role, req *ReadRequest) error {
-	if err := p.checkReadEpoch(r, req); err != nil {
+	if err := r.checkReadEpoch(p.tp, req); err != nil {
 		return err
 	}
 	if r.log.Tier.EndUnknown() { // the log is new, and does not know yet where the partition's records in tiered storage end
@@ -89,12 +90,12 @@ func (p *Partition) mayLackCommitted(r *role) bool {
 }
 
 // checkReadEpoch checks the request's leader epoch, and that this broker leads if the request needs the leader.
-func (p *Partition) checkReadEpoch(r *role, req *ReadRequest) error {
+func (r *role) checkReadEpoch(tp protocol.TopicPartition, req *ReadRequest) error {
 	if req.fromFollower() {
-		return r.checkLeader(p.tp, req.CurrentLeaderEpoch)
+		return r.checkLeader(tp, req.CurrentLeaderEpoch)
 	}
 	needLeader := !req.FollowerAllowed
-	return r.checkConsumer(p.tp, needLeader, req.CurrentLeaderEpoch)
+	return r.checkConsumer(tp, needLeader, req.CurrentLeaderEpoch)
 }
 
 // compareHistories returns where the requester's log diverges from this one, or noDivergence. The requester's last

@@ -47,6 +47,8 @@ type roleState struct {
 	truncation atomic.Pointer[preparedTruncation]
 	// laterGapCause is the cause of the last gap that an election has left to Leadership.ContinueLog. logMu guards it.
 	laterGapCause replicastatus.Cause
+	// electionStopwatch measures how long an election has waited for absent replicas; see elections.trackWait.
+	electionStopwatch stopwatch
 }
 
 // translateLogError turns the error of a log that was closed during a request into an error about

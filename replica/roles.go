@@ -156,11 +156,11 @@ func (r *Roles) applyRole(c *RoleChange, configs map[string]topicConfig) error {
 	if err := r.refuseIfStalled(p, c); err != nil { // after a long hang of the disk, other replicas take over
 		return err
 	}
-	if p.comeBackOnline(c) {
+	if p.roleState.comeBackOnline(c) {
 		return nil // a follower whose disk has recovered keeps its role
 	}
 	// The two results are independent. next is the role that now applies, or nil if it has not changed. err is for the controller.
-	next, err := p.setRole(func(current *role) (*role, error) {
+	next, err := p.swapper.setRole(func(current *role) (*role, error) {
 		mirrorTruncation := p.roleState.truncation.Load()
 		return r.prepareRole(c, current, mirrorTruncation, configs)
 	})
@@ -200,12 +200,12 @@ func (r *Roles) findOrAddPartition(c *RoleChange) (*Partition, error) {
 // comeBackOnline clears the mark of a follower that was reported offline while its disk hung, if c repeats the follower's epoch.
 // It reports whether it did. A repeated epoch is normally refused as stale. But this follower accepts it, because a response
 // without an error tells the controller that the replica works again.
-func (p *Partition) comeBackOnline(c *RoleChange) bool {
-	current := p.roleState.Load()
+func (s *roleState) comeBackOnline(c *RoleChange) bool {
+	current := s.Load()
 	if c.LeaderEpoch != current.leaderEpoch || current.isAssignedLeader {
 		return false
 	}
-	wasOffline := p.roleState.reportedOffline.Swap(false)
+	wasOffline := s.reportedOffline.Swap(false)
 	return wasOffline
 }
 

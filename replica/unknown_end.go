@@ -31,12 +31,12 @@ func (p *Partition) EndUnknown() bool {
 }
 
 // postponeGap closes a log until ContinueLog has appended this gap, and returns the gap. The caller holds the partition's logMu.
-func (p *Partition) postponeGap(log *commitlog.Log, gap election.Gap) election.Gap {
+func (s *roleState) postponeGap(log *commitlog.Log, gap election.Gap) election.Gap {
 	// A further election before then sees only the log's doubt, and no longer what has caused it.
-	if log.Tier.EndUnknown() && p.roleState.laterGapCause != "" {
-		gap.Cause = p.roleState.laterGapCause
+	if log.Tier.EndUnknown() && s.laterGapCause != "" {
+		gap.Cause = s.laterGapCause
 	}
-	p.roleState.laterGapCause = gap.Cause
+	s.laterGapCause = gap.Cause
 	log.Tier.MarkShort()
 	return gap
 }
@@ -69,7 +69,7 @@ func (l Leadership) ContinueLog(ctx context.Context, c Continuation) error {
 		return err
 	}
 	// setRole keeps appends and role changes out meanwhile. The function returns no new role, so the current one stays.
-	_, err = p.setRole(func(current *role) (*role, error) {
+	_, err = p.swapper.setRole(func(current *role) (*role, error) {
 		log, err := l.Log()
 		if err != nil || !log.Tier.EndUnknown() {
 			return nil, err
