@@ -10,16 +10,16 @@ import (
 
 // hasBetterCandidate reports whether a peer has fewer broken links than this broker. A controller must reach all
 // brokers, to tell them which partitions they lead and follow. Only votes that are at least minAge old count.
-func (m *Machine) hasBetterCandidate(minAge time.Duration) bool {
-	links := m.ballot.links(minAge)
+func (j judge) hasBetterCandidate(minAge time.Duration) bool {
+	links := j.ballot.links(minAge)
 	brokenLinks := func(id int32) int {
 		if links.Faulty[id] {
 			return math.MaxInt
 		}
 		return links.Count(id)
 	}
-	ownCount := brokenLinks(m.self.Broker)
-	return ownCount > 0 && slices.ContainsFunc(m.peers.ring, func(p *peer) bool {
+	ownCount := brokenLinks(j.self.Broker)
+	return ownCount > 0 && slices.ContainsFunc(j.peers.ring, func(p *peer) bool {
 		probesFailOrAreLate := p.isInDoubt()
 		return !probesFailOrAreLate && brokenLinks(p.Broker) < ownCount
 	})
@@ -48,5 +48,6 @@ func (m *Machine) Yields() bool {
 	// A controller with a broken link resigns when the vote about that link is minVoteAge old. The broker at the link's other end must
 	// yield by then, or it could be elected with the same broken link. It may have seen the vote a little later than the controller
 	// did, so it waits only half as long.
-	return m.hasBetterCandidate(m.minVoteAge() / 2)
+	j := m.judge()
+	return j.hasBetterCandidate(j.minVoteAge() / 2)
 }

@@ -18,18 +18,19 @@ import (
 
 // minVoteAge returns how old a vote must be before it counts as a broken link. The delay gives further votes time to arrive.
 // In a large cluster, the voter needs one more timeout to find out whether it is cut off itself.
-func (m *Machine) minVoteAge() time.Duration {
-	patience := m.peers.strictPatience()
-	if m.WatchesAll() {
+func (j judge) minVoteAge() time.Duration {
+	patience := j.peers.strictPatience()
+	if j.peers.areAllNeighbours() {
 		return patience
 	}
-	return patience + m.Timeout()
+	return patience + j.peers.timeout
 }
 
 // Report returns the faults for the controller. The report is empty unless this broker is the controller. The second result is
 // false if this broker cannot judge the faults now. The last report then stays in force.
 func (m *Machine) Report() (cluster.LinkReport, bool) {
 	now := m.lastTick
+	j := m.judge()
 	wasJustIsolated := now < m.abstainUntil
 	switch {
 	case !m.On() || !m.isController():
@@ -38,29 +39,29 @@ func (m *Machine) Report() (cluster.LinkReport, bool) {
 		return cluster.LinkReport{}, true
 	case wasJustIsolated || !m.peers.reachesMajority(now): // the fault may be this broker's own
 		return cluster.LinkReport{}, false
-	case m.hasBetterCandidate(m.minVoteAge()): // another broker has fewer broken links, so this controller is about to resign
+	case j.hasBetterCandidate(j.minVoteAge()): // another broker has fewer broken links, so this controller is about to resign
 		return cluster.LinkReport{}, false
 	}
-	return m.listFaults(), true
+	return j.listFaults(), true
 }
 
-func (m *Machine) listFaults() cluster.LinkReport {
-	report := cluster.LinkReport{Links: m.ballot.links(m.minVoteAge()), Unreachable: map[int32]bool{}, Down: map[int32]bool{}}
+func (j judge) listFaults() cluster.LinkReport {
+	report := cluster.LinkReport{Links: j.ballot.links(j.minVoteAge()), Unreachable: map[int32]bool{}, Down: map[int32]bool{}}
 	// While there are votes, the controller probes all peers.
-	for _, p := range m.peers.probed {
-		if m.crashVotes(p) != nil { // p has crashed; actOnVotes evicts it, so the report need not
+	for _, p := range j.peers.probed {
+		if j.crashVotes(p) != nil { // p has crashed; actOnVotes evicts it, so the report need not
 			continue
 		}
-		if m.isDown(p) {
+		if j.isDown(p) {
 			report.Down[p.Broker] = true
 		}
-		if m.isUnreachable(p) {
+		if j.isUnreachable(p) {
 			report.Links.Faulty[p.Broker] = true
 			report.Unreachable[p.Broker] = true
 		}
-		if eviction, ok := m.proposedEviction(p); ok {
+		if eviction, ok := j.proposedEviction(p); ok {
 			report.Evictions = append(report.Evictions, eviction)
-			report.Membership = m.membership
+			report.Membership = j.membership
 		}
 	}
 	// The loop may have found further faulty brokers. All their links count as broken, and are not listed singly.
@@ -71,26 +72,26 @@ func (m *Machine) listFaults() cluster.LinkReport {
 }
 
 // isUnreachable reports whether this broker, the controller, cannot reach a peer. Votes must back its failing probes.
-func (m *Machine) isUnreachable(p *peer) bool {
-	quorumCannotReach := m.outageQuorum(p) != nil
+func (j judge) isUnreachable(p *peer) bool {
+	quorumCannotReach := j.outageQuorum(p) != nil
 	if quorumCannotReach {
 		return true
 	}
 	probesFailOrAreLate := p.isInDoubt()
-	if probesFailOrAreLate && m.ballot.cutOffVotes(p.MemberID, m.minVoteAge()) != nil {
+	if probesFailOrAreLate && j.ballot.cutOffVotes(p.MemberID, j.minVoteAge()) != nil {
 		return true
 	}
-	ownVote, hasVoted := m.ballot.find(m.self, p.MemberID)
+	ownVote, hasVoted := j.ballot.find(j.self, p.MemberID)
 	votesThatLinkIsDown := hasVoted && ownVote.isOutage()
-	return votesThatLinkIsDown && ownVote.hasStood(m.minVoteAge())
+	return votesThatLinkIsDown && ownVote.hasStood(j.minVoteAge())
 }
 
 // isDown reports whether a peer has probably stopped working: a quorum cannot reach it, and it has cast no cut-off vote, which would
 // show that it still runs. To give a cut-off vote time to arrive, one of the votes against the peer must have stood for minVoteAge.
-func (m *Machine) isDown(p *peer) bool {
-	if m.outageQuorum(p) == nil || m.ballot.isCutOff(p.MemberID) {
+func (j judge) isDown(p *peer) bool {
+	if j.outageQuorum(p) == nil || j.ballot.isCutOff(p.MemberID) {
 		return false
 	}
-	isOld := func(v standingVote) bool { return v.hasStood(m.minVoteAge()) }
-	return m.ballot.against(p.MemberID, isOld) != nil
+	isOld := func(v standingVote) bool { return v.hasStood(j.minVoteAge()) }
+	return j.ballot.against(p.MemberID, isOld) != nil
 }

@@ -63,7 +63,7 @@ func (m *Machine) InDoubt(now Time) (brokers []int32) {
 }
 
 // WatchesAll reports whether the cluster is so small that every peer is a neighbour. This broker's own probes then find each crash.
-func (m *Machine) WatchesAll() bool { return len(m.peers.ring) <= 2*neighboursPerSide }
+func (m *Machine) WatchesAll() bool { return m.peers.areAllNeighbours() }
 
 // Round reports on a "round": one probe of each neighbour. Probes that were sent before the round began do not count.
 // Package failover waits for a round to learn whether it should delay a metadata response. pending has the neighbours that have not yet

@@ -16,7 +16,7 @@ import (
 func (m *Machine) renewLease(now Time) {
 	l := &m.lease
 	var buf [2 * neighboursPerSide]Time
-	expiries := m.sortedExpiries(buf[:0])
+	expiries := m.peers.sortedExpiries(buf[:0])
 	isStartingOrRejoining := m.state != Serving && m.state != Isolated
 	// A broker without neighbours needs no confirmation, and one that starts or rejoins serves no clients. Both renew their own lease.
 	if len(expiries) == 0 || isStartingOrRejoining {
@@ -26,7 +26,7 @@ func (m *Machine) renewLease(now Time) {
 		return
 	}
 	// The lease ends when the confirmations of enough neighbours have expired. That can be fewer than a quorum.
-	l.byProbesUntil = max(l.byProbesUntil, expiries.whenExpired(m.neighboursThatEndLease()))
+	l.byProbesUntil = max(l.byProbesUntil, expiries.whenExpired(m.peers.neighboursThatEndLease()))
 
 	// Once those of a whole quorum have expired, these neighbours may also vote this broker out.
 	quorum := m.ballot.quorum()
@@ -42,10 +42,10 @@ type expiryTimes []Time
 func (e expiryTimes) whenExpired(n int) Time { return e[n-1] }
 
 // sortedExpiries returns the expiry times of all neighbours. It uses the memory of the empty slice buf.
-func (m *Machine) sortedExpiries(buf expiryTimes) expiryTimes {
-	for _, p := range m.peers.probed {
+func (ps *peers) sortedExpiries(buf expiryTimes) expiryTimes {
+	for _, p := range ps.probed {
 		if p.isNeighbour {
-			buf = append(buf, p.confirmedAt+m.Timeout()/2)
+			buf = append(buf, p.confirmedAt+ps.timeout/2)
 		}
 	}
 	slices.Sort(buf)
@@ -62,8 +62,8 @@ func (m *Machine) sortedExpiries(buf expiryTimes) expiryTimes {
 // With two or four members, the result is less than a quorum. The reason is a network that splits the members into equal halves.
 // The other half has too few votes for a quorum. But if this broker's ZooKeeper session expires, the other half takes over its
 // partitions without a vote, so the lease must have ended.
-func (m *Machine) neighboursThatEndLease() int {
-	members := m.peers.brokerCount()
+func (ps *peers) neighboursThatEndLease() int {
+	members := ps.brokerCount()
 	halfRoundedUp := (members + 1) / 2
 	return min(halfRoundedUp, maxQuorum)
 }

@@ -92,6 +92,8 @@ func (ps *peers) isNeighbour(id zkmeta.MemberID) bool {
 	return p != nil && p.isNeighbour
 }
 
+func (ps *peers) areAllNeighbours() bool { return len(ps.ring) <= 2*neighboursPerSide }
+
 func (ps *peers) countProbed(fits func(*peer) bool) (n int) {
 	for _, p := range ps.probed {
 		if fits(p) {

@@ -52,8 +52,10 @@ func (m *Machine) Next() Write {
 			return Vote(v)
 		}
 	}
-	if w := m.actOnVotes(); w != nil {
-		return w
+	if m.takesPart() {
+		if w := m.judge().actOnVotes(m.lastTick); w != nil {
+			return w
+		}
 	}
 	return m.nextConfirm()
 }
