@@ -95,7 +95,7 @@ func (e *elections) warnOfSuccession(s succession) {
 func (e *elections) decline(p *Partition, elected *role) bool {
 	p.roleState.changeMu.Lock()
 	defer p.roleState.changeMu.Unlock()
-	next, _ := p.swapper.setRole(func(current *role) (*role, error) {
+	next, _ := p.swapper().setRole(func(current *role) (*role, error) {
 		if current != elected {
 			return nil, nil // keeps the current role
 		}

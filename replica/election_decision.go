@@ -104,7 +104,7 @@ func (e *elections) becomeLeader(a acceptance) bool {
 	defer e.events.deliver()
 	p.roleState.changeMu.Lock()
 	defer p.roleState.changeMu.Unlock()
-	next, err := p.swapper.setRole(func(current *role) (*role, error) {
+	next, err := p.swapper().setRole(func(current *role) (*role, error) {
 		if current != elected {
 			return nil, nil // keep the newer role
 		}

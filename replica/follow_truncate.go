@@ -65,7 +65,7 @@ func (c *copier) truncateTo(log *commitlog.Log, leaderEpoch int32, offset int64)
 	if err := c.checkRestore(log, leaderEpoch, offset); err != nil {
 		return err
 	}
-	if err := log.Checker.VerifyEpochs(offset); err != nil { // a damaged list of epochs may be all that differs
+	if err := log.Checker().VerifyEpochs(offset); err != nil { // a damaged list of epochs may be all that differs
 		return err
 	}
 	// Compaction may have removed older records in favour of those that go now. The leader still has the older ones, so this

@@ -59,7 +59,7 @@ func (r *Roles) resignIfReplaceable(p *Partition, current *role, c *RoleChange) 
 	}
 	p.roleState.reportedOffline.Store(true) // the error below makes the controller mark the replica offline
 	wasLeading := current.leads()
-	p.swapper.resign(max(c.LeaderEpoch, current.leaderEpoch))
+	p.swapper().resign(max(c.LeaderEpoch, current.leaderEpoch))
 	if wasLeading {
 		r.events.add(RoleEvent{Partition: c.Partition, Role: None, Epoch: current.leaderEpoch, Cause: FailedDirectory})
 	}

@@ -34,7 +34,7 @@ func (r *Roles) respondDuringHang(c *RoleChange) error {
 		return err
 	}
 	if c.Leader != r.shared.broker && c.LeaderEpoch > p.roleState.Load().leaderEpoch {
-		p.swapper.resign(c.LeaderEpoch - 1) // gives up all epochs before the new one
+		p.swapper().resign(c.LeaderEpoch - 1) // gives up all epochs before the new one
 	}
 	return nil
 }

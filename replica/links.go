@@ -78,7 +78,7 @@ func (r *Roles) GiveUp(ctx context.Context, changes []RoleChange) {
 			continue
 		}
 		if epoch, leads := p.Leads(); leads && epoch < c.LeaderEpoch {
-			p.swapper.resign(epoch)
+			p.swapper().resign(epoch)
 		}
 	}
 }

@@ -73,7 +73,7 @@ func (m *mover) switchToCopy(move *storage.Move) error {
 		return err
 	}
 	p.roleState.changeMu.Lock()
-	next, err := p.swapper.replaceLog(move)
+	next, err := p.swapper().replaceLog(move)
 	if err == nil {
 		m.fetchers.assign(p, next)
 	}
@@ -106,7 +106,7 @@ func catchUp(move *storage.Move) (done bool, err error) {
 }
 
 // replaceLog makes the partition use the log of a move, and returns the new role, which differs only in its log.
-func (s *roleSwapper) replaceLog(move *storage.Move) (next *role, err error) {
+func (s roleSwapper) replaceLog(move *storage.Move) (next *role, err error) {
 	s.roleState.logMu.Lock()
 	next, err = s.replaceLogLocked(move)
 	s.roleState.logMu.Unlock()
@@ -117,7 +117,7 @@ func (s *roleSwapper) replaceLog(move *storage.Move) (next *role, err error) {
 	return next, nil
 }
 
-func (s *roleSwapper) replaceLogLocked(move *storage.Move) (*role, error) {
+func (s roleSwapper) replaceLogLocked(move *storage.Move) (*role, error) {
 	old := move.From()
 	r := s.roleState.Load()
 	switch {

@@ -28,7 +28,7 @@ func (f *fetcher) objects(fp *fetchedPartition, offset int64) bool {
 	if fp.partition.copier.checkRestore(log, fp.role.leaderEpoch, offset) != nil { // it truncates nothing, and an operator decides
 		return false
 	}
-	if log.Checker.VerifyEpochs(offset) != nil { // it truncates nothing, and a damaged log cannot describe itself
+	if log.Checker().VerifyEpochs(offset) != nil { // it truncates nothing, and a damaged log cannot describe itself
 		return false
 	}
 	f.objections = append(f.objections, fp)

@@ -94,7 +94,7 @@ func (p *Partition) hasGivenUp(leader *role, from int64) (bool, error) {
 func (e *elections) uphold(p *Partition, epoch int32, o upheldObjection) error {
 	p.roleState.changeMu.Lock()
 	defer p.roleState.changeMu.Unlock()
-	next, err := p.swapper.setRole(func(current *role) (*role, error) {
+	next, err := p.swapper().setRole(func(current *role) (*role, error) {
 		if err := current.checkLeader(p.tp, epoch); err != nil {
 			return nil, err
 		}

@@ -26,7 +26,7 @@ func (r *Roles) dirFailed(_ string, partitions []protocol.TopicPartition) {
 		timedOut: func(i int) error {
 			// The role cannot be changed yet. At least give up the leadership, which needs no disk.
 			if p := r.table.get(partitions[i]); p != nil {
-				p.swapper.resign(p.roleState.Load().leaderEpoch)
+				p.swapper().resign(p.roleState.Load().leaderEpoch)
 			}
 			return nil
 		},
@@ -41,7 +41,7 @@ func (r *Roles) endRoleAfterDirFailure(tp protocol.TopicPartition) {
 	p := r.table.getOrAdd(tp, func() *Partition { return newPartition(tp, r.shared) })
 	p.roleState.changeMu.Lock()
 	defer p.roleState.changeMu.Unlock()
-	next, _ := p.swapper.setRole(func(current *role) (*role, error) {
+	next, _ := p.swapper().setRole(func(current *role) (*role, error) {
 		if errors.Is(current.goneErr, kerr.KafkaStorageError) { // it has failed already, so keep the role
 			return nil, nil
 		}

@@ -20,8 +20,8 @@ const NoEpoch int32 = -1
 // Partition is one partition that this broker has a replica of. After its deletion, all methods
 // of a Partition that was looked up earlier return errors.
 //
-// The methods of Partition serve the requests of clients. All other work is done by its "parts", which are the
-// fields from roleState to copier. A part has pointers to the parts that it needs, but none to the Partition.
+// The methods of Partition serve the requests of clients. All other work is done by its "parts", which are its
+// roleSwapper and the fields from roleState to copier. A part has pointers to the parts that it needs, but none to the Partition.
 // New work that has state of its own belongs in a new part.
 //
 // Concurrency: any goroutine may call the methods of a partition and its parts. roleState has the locks.
@@ -34,7 +34,6 @@ type Partition struct {
 	roleState roleState
 	watchers  watchers
 	Committer Committer
-	swapper   roleSwapper
 	tracker   followerTracker
 	copier    copier
 
@@ -88,7 +87,6 @@ func newPartition(tp protocol.TopicPartition, s *shared) *Partition {
 	p.roleState.Store(noRole)
 	p.roleState.resignedEpoch.Store(-1)
 	p.Committer = Committer{shared: s, roleState: &p.roleState, watchers: &p.watchers}
-	p.swapper = roleSwapper{shared: s, roleState: &p.roleState, watchers: &p.watchers, committer: &p.Committer}
 	p.tracker = followerTracker{shared: s, roleState: &p.roleState, watchers: &p.watchers, committer: &p.Committer}
 	p.copier = copier{shared: s, roleState: &p.roleState, watchers: &p.watchers, committer: &p.Committer}
 	return p

@@ -115,7 +115,7 @@ func (p *Partition) compareHistories(r *role, req ReadRequest, logStart int64) (
 	}
 	if epoch < req.LastFetchedEpoch || end < req.Offset {
 		// The requester will truncate its log, so a damaged list of epochs must not decide.
-		return Divergence{epoch, end}, p.roleState.translateLogError(r.log.Checker.VerifyEpochs(end))
+		return Divergence{epoch, end}, p.roleState.translateLogError(r.log.Checker().VerifyEpochs(end))
 	}
 	return noDivergence, nil
 }

@@ -160,7 +160,7 @@ func (r *Roles) applyRole(c *RoleChange, configs map[string]topicConfig) error {
 		return nil // a follower whose disk has recovered keeps its role
 	}
 	// The two results are independent. next is the role that now applies, or nil if it has not changed. err is for the controller.
-	next, err := p.swapper.setRole(func(current *role) (*role, error) {
+	next, err := p.swapper().setRole(func(current *role) (*role, error) {
 		mirrorTruncation := p.roleState.truncation.Load()
 		return r.prepareRole(c, current, mirrorTruncation, configs)
 	})

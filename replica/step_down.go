@@ -111,7 +111,7 @@ func (s *stepDowns) resign(p *Partition, epoch int32) {
 	if current, leads := p.Leads(); !leads || current != epoch {
 		return
 	}
-	p.swapper.resign(epoch)
+	p.swapper().resign(epoch)
 	s.roles.events.add(RoleEvent{Partition: p.tp, Role: None, Epoch: epoch, Cause: FailedDirectory})
 	s.roles.logger.Warn("this leader's log is damaged, so it leaves the leadership to another replica", "partition", p.tp.String())
 }

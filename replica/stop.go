@@ -105,7 +105,7 @@ func (r *Roles) stopOrEndRole(c StopChange) error {
 	}
 	p.roleState.changeMu.Lock()
 	defer p.roleState.changeMu.Unlock()
-	next, err := p.swapper.setRole(c.nextRole)
+	next, err := p.swapper().setRole(c.nextRole)
 	r.fetchers.assign(p, next) // stops the fetching if there is a new role
 	if next != nil && c.Delete {
 		r.table.remove(c.Partition)

@@ -69,7 +69,7 @@ func (l Leadership) ContinueLog(ctx context.Context, c Continuation) error {
 		return err
 	}
 	// setRole keeps appends and role changes out meanwhile. The function returns no new role, so the current one stays.
-	_, err = p.swapper.setRole(func(current *role) (*role, error) {
+	_, err = p.swapper().setRole(func(current *role) (*role, error) {
 		log, err := l.Log()
 		if err != nil || !log.Tier.EndUnknown() {
 			return nil, err

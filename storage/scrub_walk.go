@@ -147,7 +147,7 @@ func (w *scrubWalk) stepInLog(maxBytes int) (bytes int64, err error) {
 	}
 	// Retention and truncation may have changed the log since the last step.
 	from := max(min(w.state.Offset, pl.log.EndOffset()), pl.log.BaseOffset())
-	step, err := pl.log.Checker.Scrub(from, maxBytes)
+	step, err := pl.log.Checker().Scrub(from, maxBytes)
 	if err == nil && !step.Done && step.Next <= from {
 		err = fmt.Errorf("the check does not get past offset %d", from)
 	}

@@ -67,7 +67,7 @@ func (w Writer) AppendAsFollower(batches []byte, leaderEpoch int32) (AppendInfo,
 	}
 	// A recovery must believe the epoch of the last batch. The leader's next batch is the first that can contradict it.
 	if hasHigherEpoch && span.firstEpoch >= 0 && end == l.Reader.loadedEnd.Load() {
-		l.Checker.distrustEpochsAbove(span.firstEpoch)
+		l.Checker().distrustEpochsAbove(span.firstEpoch)
 	}
 	return l.appender.write(batches[:span.bytes], span, w.priority)
 }

@@ -266,9 +266,9 @@ func TestChecksRaiseNoFalseAlarm(t *testing.T) {
 	var done atomic.Bool
 	var checkers sync.WaitGroup
 	for _, check := range []func(from int64){
-		func(from int64) { _, _ = l.Checker.Scrub(from, 1000) },
-		func(int64) { _, _ = l.Checker.Scrub(0, 10_000) },
-		func(from int64) { _ = l.Checker.VerifyEpochs(from) },
+		func(from int64) { _, _ = l.Checker().Scrub(from, 1000) },
+		func(int64) { _, _ = l.Checker().Scrub(0, 10_000) },
+		func(from int64) { _ = l.Checker().VerifyEpochs(from) },
 		func(from int64) { _, _, _, _ = l.Reader.OffsetForTimestamp(1000+10*from, l.EndOffset()) },
 		func(from int64) {
 			r, _ := l.Reader.readVerified(l.segments.list(), readLimits{from: from, upTo: l.EndOffset(), maxBytes: 1000})

@@ -72,7 +72,7 @@ func TestImpossibleEpochInTheList(t *testing.T) {
 		start := r.stop()
 		r.change(r.files(epochsFile)[0], func([]byte) []byte { return []byte("0\n2\n1 0\n6 3\n") })
 		start()
-		r.Checker.DistrustEpochsAbove(h.epoch)
+		r.Checker().DistrustEpochsAbove(h.epoch)
 		must(t, r.Repair(t.Context(), RepairOptions{Replicas: offering()}))
 		checkHealed(t, r, h)
 	})
@@ -114,7 +114,7 @@ func TestNextBatchRefutesTheEpochOfTheLast(t *testing.T) {
 			h.epoch += 8
 			h.plain(1)
 			donor.follow(h.batches)
-			r.Checker.DistrustEpochsAbove(h.epoch)
+			r.Checker().DistrustEpochsAbove(h.epoch)
 			r.follow(h.batches[3:])
 			r.scrubAll()
 			must(t, r.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}))
@@ -245,7 +245,7 @@ func TestOlderSegmentWithADamagedDivergingEnd(t *testing.T) {
 		if err := r.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}); !errors.Is(err, ErrUnrepairable) {
 			t.Fatalf("the repair returns %v", err)
 		}
-		if epoch, err := r.Metadata.EpochAt(fork), r.Checker.VerifyEpochs(fork); epoch != older.epoch || err != nil {
+		if epoch, err := r.Metadata.EpochAt(fork), r.Checker().VerifyEpochs(fork); epoch != older.epoch || err != nil {
 			t.Fatalf("the list has epoch %d, want %d; its check returns %v", epoch, older.epoch, err)
 		}
 		must(t, r.TruncateTo(fork))
@@ -413,7 +413,7 @@ func TestImpossibleEpochStaysRepairedAfterACrash(t *testing.T) {
 		must(t, r.disk.Remove(r.files(indexSuffix)[0])) // so the recovery reads the batches
 		r.flip(2, inEpoch, 0x40)
 		start()
-		r.Checker.DistrustEpochsAbove(h.epoch)
+		r.Checker().DistrustEpochsAbove(h.epoch)
 		must(t, r.Repair(t.Context(), RepairOptions{Replicas: offering(h.content())}))
 		r.kill()()
 		checkHealed(t, r, h)
@@ -434,7 +434,7 @@ func TestScrubberFindsATimeEntryInAHoleBetweenItsSteps(t *testing.T) {
 		start()
 		for step := (ScrubStep{}); !step.Done; {
 			var err error
-			step, err = r.Checker.Scrub(step.Next, 1)
+			step, err = r.Checker().Scrub(step.Next, 1)
 			must(t, err)
 		}
 		if !r.Damaged() {

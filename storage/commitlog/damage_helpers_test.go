@@ -126,7 +126,7 @@ func (r *testReplica) content() (all []byte) {
 func (r *testReplica) scrubAll() {
 	for step := (ScrubStep{}); !step.Done; {
 		var err error
-		step, err = r.Checker.Scrub(step.Next, 700)
+		step, err = r.Checker().Scrub(step.Next, 700)
 		must(r.t, err)
 	}
 }

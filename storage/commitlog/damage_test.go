@@ -61,7 +61,7 @@ func damageAndRepair(t *testing.T, rnd *rand.Rand) {
 	}
 	t.Log(damageAtRandom(victim, rnd))
 	start()
-	victim.Checker.DistrustEpochsAbove(h.epoch)
+	victim.Checker().DistrustEpochsAbove(h.epoch)
 
 	kept, err := victim.consume(int32(1 + rnd.IntN(1000)))
 	if err != nil && !errors.Is(err, ErrDamaged) || len(kept) > len(h.kept) || !sameRecords(kept, h.kept[:len(kept)]) {
@@ -398,7 +398,7 @@ func TestOnlyBatchWithAnImpossibleEpoch(t *testing.T) {
 		start := r.kill()
 		r.flip(0, inEpoch, 0x80)
 		start()
-		r.Checker.DistrustEpochsAbove(h.epoch)
+		r.Checker().DistrustEpochsAbove(h.epoch)
 		must(t, r.Repair(t.Context(), RepairOptions{Replicas: donating(donor)}))
 		checkHealed(t, r, h)
 	})

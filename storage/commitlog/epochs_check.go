@@ -11,7 +11,7 @@ import (
 
 // VerifyEpochs checks the batches on both sides of each change of the leader epoch from an offset on, and the last batch. If one
 // contradicts the list of epochs, the error wraps ErrDamaged. Otherwise EndOffsetForEpoch is right about that part of the log.
-func (c *Checker) VerifyEpochs(from int64) error {
+func (c Checker) VerifyEpochs(from int64) error {
 	entries, end := c.metadata.epochsAndEnd()
 	offsets := []int64{end - 1}
 	for _, e := range entries {
@@ -60,7 +60,7 @@ func (v *view) pieceAt(offset int64) (piece, error) {
 // DistrustEpochsAbove takes the partition's current leader epoch. No batch can have a later one. If only the log's last batch has, a
 // recovery has believed a damaged header. That epoch then leaves the list, and the batch counts as damaged. If only the list
 // has it, the batch is right.
-func (c *Checker) DistrustEpochsAbove(current int32) {
+func (c Checker) DistrustEpochsAbove(current int32) {
 	if !c.epochs.hasEpochOrLater(current + 1) {
 		return
 	}
@@ -70,7 +70,7 @@ func (c *Checker) DistrustEpochsAbove(current int32) {
 }
 
 // distrustEpochsAbove takes the latest leader epoch that the log's last batch can have. The caller holds mu.
-func (c *Checker) distrustEpochsAbove(limit int32) {
+func (c Checker) distrustEpochsAbove(limit int32) {
 	latest, _ := c.epochs.latest()
 	if latest.epoch <= limit || latest.offset < c.offsets.localStart() || c.status.checkOpen() != nil {
 		return
@@ -103,7 +103,7 @@ func (c *Checker) distrustEpochsAbove(limit int32) {
 
 // rebuildEpochs makes the list agree with the batches on the disk. Epochs ascend along a log, so a bisection finds their changes with few
 // reads. If they do not ascend, as after the loss of a cluster's metadata, no list can agree, and the epochs are no longer checked.
-func (c *Checker) rebuildEpochs() error {
+func (c Checker) rebuildEpochs() error {
 	c.syncMu.Lock() // keeps the segments as they are
 	defer c.syncMu.Unlock()
 	search := epochSearch{core: c.core}

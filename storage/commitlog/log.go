@@ -13,8 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
 
-// Log is one partition's log. Its own methods append, truncate, close and report offsets. Its parts, the fields from Reader to
-// appender, do the rest. Each part has its own state, and lists in its fields the other parts that it depends on.
+// Log is one partition's log. Its own methods append, truncate, close and report offsets. Its parts, the Checker and the fields from
+// Reader to appender, do the rest. Each part has its own state, and lists in its fields the other parts that it depends on.
 //
 // Concurrency: all methods of a log and its parts may be called by any goroutine. Two mutexes
 // in the embedded core serialise changes. They are taken in this order:
@@ -39,7 +39,6 @@ type Log struct {
 	Tier      Tier
 	Retention Retention
 	Compactor Compactor
-	Checker   Checker
 	limit     Limit
 	appender  appender
 
@@ -117,7 +116,6 @@ func newLog(o Options) *Log {
 		deleted:  deletedFiles{core: c, snapshots: &producers.snapshots},
 	}
 	l.Compactor = Compactor{core: c, producers: producers, flusher: flusher, deleted: &l.Retention.deleted}
-	l.Checker = Checker{core: c, metadata: metadata}
 
 	l.mu.producers = producers
 	l.cfg.Store(o.Config)

@@ -115,7 +115,7 @@ func (r *repair) run() error {
 	}
 	if err := r.checkLacking(); err != nil {
 		if r.diverges { // a truncation ends the damage, but it needs a list that agrees with the batches
-			return errors.Join(err, l.Checker.rebuildEpochs())
+			return errors.Join(err, l.Checker().rebuildEpochs())
 		}
 		return err
 	}
@@ -129,7 +129,7 @@ func (r *repair) run() error {
 		}
 	}
 	if r.contradicts {
-		if err := l.Checker.rebuildEpochs(); err != nil {
+		if err := l.Checker().rebuildEpochs(); err != nil {
 			return err
 		}
 	}

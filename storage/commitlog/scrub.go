@@ -11,6 +11,9 @@ type Checker struct {
 	metadata *Metadata
 }
 
+// Checker returns the log's checker. As a field, it would push every log into a larger size class.
+func (l *Log) Checker() Checker { return Checker{core: &l.core, metadata: &l.Metadata} }
+
 // ScrubStep is the result of Checker.Scrub.
 type ScrubStep struct {
 	Next  int64 // the offset at which the next step begins
@@ -20,7 +23,7 @@ type ScrubStep struct {
 
 // Scrub checks about maxBytes of the log from an offset on, with their index entries. It reads the batches from the disk, and leaves
 // the page cache as it is. Damage is no error: the log reports it. Errors wrap kerr.KafkaStorageError.
-func (c *Checker) Scrub(from int64, maxBytes int) (step ScrubStep, err error) {
+func (c Checker) Scrub(from int64, maxBytes int) (step ScrubStep, err error) {
 	if from <= c.segments.list()[0].base && c.offsets.end.Load() > 0 {
 		if err := c.metadata.scrubEpochsFile(); err != nil {
 			return ScrubStep{Next: from}, c.status.storageError("scrubbing", err)
@@ -40,7 +43,7 @@ func (c *Checker) Scrub(from int64, maxBytes int) (step ScrubStep, err error) {
 	return step, nil
 }
 
-func (c *Checker) scrubSegment(s *segment, from, maxBytes int64) (ScrubStep, error) {
+func (c Checker) scrubSegment(s *segment, from, maxBytes int64) (ScrubStep, error) {
 	view, err := c.openUncachedView(s)
 	if err != nil {
 		return ScrubStep{}, err
