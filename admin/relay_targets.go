@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/config/copytopic"
+	"github.com/gracchus-mq/gracchus/config/targettopic"
 )
 
 // RelayTargets checks the topics to which relay topics forward their records. The function fills in two fields of each element
@@ -30,7 +30,7 @@ func RelayTargets(ctx context.Context, q TopicQuery, topics []diagnose.RelayTopi
 		for _, name := range t.NamedTopics() {
 			if missing[name] {
 				t.Missing = append(t.Missing, name)
-			} else if lacks := copytopic.Lacks(found[t.Name], found[name]); len(lacks) > 0 {
+			} else if lacks := targettopic.Lacks(found[t.Name], found[name]); len(lacks) > 0 {
 				t.Weak = append(t.Weak, diagnose.WeakTopic{Name: name, Lacks: lacks})
 			}
 		}

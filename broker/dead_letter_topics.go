@@ -12,8 +12,8 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
-	"github.com/gracchus-mq/gracchus/config/copytopic"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/targettopic"
 )
 
 // deadLetterTopics checks and creates the dead letter topics of queues.
@@ -50,7 +50,7 @@ func (d deadLetterTopics) prepare(ctx context.Context, topic, source string) err
 }
 
 // requestFor returns the request that creates a dead letter topic. The topic inherits the replication factor and a few settings
-// (copytopic.Names) of its source, so that it is as durable. If fewer brokers are alive than the source has replicas, the request
+// (targettopic.Names) of its source, so that it is as durable. If fewer brokers are alive than the source has replicas, the request
 // fails and the dead letters wait.
 func (d deadLetterTopics) requestFor(ctx context.Context, topic, source string) (topics.CreateRequest, error) {
 	request := topics.CreateRequest{Name: topic, Partitions: -1, ByBroker: true}
@@ -72,7 +72,7 @@ func (d deadLetterTopics) requestFor(ctx context.Context, topic, source string) 
 	if ofSource.Err != nil {
 		return request, ofSource.Err
 	}
-	settings := copytopic.Inherit(ofSource.Values, replicas)
+	settings := targettopic.Inherit(ofSource.Values, replicas)
 	settings[groupconfig.TopicEnable] = "true" // the topic accepts dead letters
 	for name, value := range settings {
 		request.Configs = append(request.Configs, topics.ConfigOp{Name: name, Value: &value})

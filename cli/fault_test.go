@@ -204,7 +204,7 @@ func TestWarningsOfFaults(t *testing.T) {
 	})
 }
 
-// The relay's copies go to other brokers in Produce requests, and followers fetch them.
+// Forwarded records go to other brokers in Produce requests, and followers fetch them.
 func TestFaultsSpareBrokers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		useCluster(t, simulator.Brokers(3), simulator.Property(fault.EnableSetting, "true"))

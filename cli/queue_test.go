@@ -288,7 +288,7 @@ func TestDeadLetters(t *testing.T) {
 		failRecords(t, "workers", 1, kgo.AckReject)
 		awaitOutput(t, `"dead": 1`, "group", "describe", "workers", "--json")
 		if got := run(t, "", append(resend, "--execute")...); got.code != exit.Failed || !strings.Contains(got.out, "jobs:0:5\t1\tno-copy") || !strings.Contains(got.err, "1 record of topic dlq.workers cannot be sent") {
-			t.Errorf("without a copy: %+v", got)
+			t.Errorf("without content: %+v", got)
 		}
 
 		succeed(t, "", "topic", "delete", "dlq.workers")

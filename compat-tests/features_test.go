@@ -167,8 +167,8 @@ func TestKafkaToolsMakeARelayTopic(t *testing.T) {
 	if err := client.ProduceSync(within(t, time.Minute), &kgo.Record{Topic: "in", Value: []byte("a")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	if copies := client.PollFetches(within(t, time.Minute)).Records(); len(copies) != 1 || string(copies[0].Value) != "a" {
-		t.Errorf("the copies are %v", copies)
+	if forwarded := client.PollFetches(within(t, time.Minute)).Records(); len(forwarded) != 1 || string(forwarded[0].Value) != "a" {
+		t.Errorf("the forwarded records are %v", forwarded)
 	}
 	expect(configs, "--topic in --alter --add-config gracchus.relay.route.missing=#", "the topic missing does not exist")
 	expect(configs, "--topic in --alter --delete-config gracchus.relay.route.out", "Completed updating")

@@ -38,18 +38,18 @@ func TestRelayClients(t *testing.T) {
 	})
 
 	start := causeCheckpoint(t, b)
-	originals, copies := []string{}, []string{"large-1", "large-2"}
+	originals, forwarded := []string{}, []string{"large-1", "large-2"}
 	for _, c := range slices.Concat(programs, libraries) {
 		messages := strings.Split(strings.ReplaceAll(relayMessages, "@", c.name), "\n")
 		c.produce(t, b, messages)
 		for _, m := range messages {
 			originals = append(originals, strings.Fields(m)[0])
 		}
-		copies = append(copies, c.name+"-plain", c.name+"-timer", c.name+"-half")
+		forwarded = append(forwarded, c.name+"-plain", c.name+"-timer", c.name+"-half")
 	}
 	produceInTransaction(t, b, "aborted", kgo.TryAbort)
 	produceInTransaction(t, b, "committed", kgo.TryCommit)
-	originals, copies = append(originals, "aborted", "committed"), append(copies, "committed")
+	originals, forwarded = append(originals, "aborted", "committed"), append(forwarded, "committed")
 	awaitPending(t, b, "in", 0)
 	timers := causeMoves(t, b)
 	originals = append(originals, timers...)
@@ -68,7 +68,7 @@ func TestRelayClients(t *testing.T) {
 		"read_uncommitted": originals,
 		"read_committed":   slices.DeleteFunc(slices.Clone(originals), func(key string) bool { return key == "aborted" }),
 	} {
-		readings = append(readings, reading{"out", 0, isolation, 1 << 20, copies}, reading{"in", start, isolation, 1 << 20, want},
+		readings = append(readings, reading{"out", 0, isolation, 1 << 20, forwarded}, reading{"in", start, isolation, 1 << 20, want},
 			reading{"cut", start, isolation, 1, want}, reading{"cut", inMoves, isolation, 1 << 20, nil})
 	}
 	checkReadings(t, b, programs, readings)
@@ -99,7 +99,7 @@ func checkReadings(t *testing.T, b *harness.Broker, clients []relayClient, readi
 			}
 			for i, r := range readings {
 				got, want := keys[i], r.want
-				if r.topic == "out" { // timers have no fixed place among the other copies
+				if r.topic == "out" { // timers have no fixed place among the other forwarded records
 					got, want = slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))
 				}
 				if !slices.Equal(got, want) {

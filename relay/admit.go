@@ -23,9 +23,9 @@ import (
 const (
 	// maxNamedRecords is how many invalid records a response names at most.
 	maxNamedRecords = 100
-	// copyRoom is an upper bound of the bytes that forwarding adds to a record: the broker's headers, and the header of a
+	// forwardingRoom is an upper bound of the bytes that forwarding adds to a record: the broker's headers, and the header of a
 	// batch. Without that room, a record could not reach a target that has the same max.message.bytes.
-	copyRoom = 700
+	forwardingRoom = 700
 	// maxDedupIDs limits the ids that a partition remembers for deduplication. Even when all
 	// pending records add their ids, the total stays below 2³¹, the most that state.Window can hold.
 	maxDedupIDs = 1_000_000_000
@@ -113,7 +113,7 @@ func settingsOf(w *worker, cfg *config.Topic) (*relayconfig.Settings, error) {
 func checkRecords(b record.Batch, settings *relayconfig.Settings, maxMessageBytes int32) (nonDecisions int64, err error) {
 	invalid := record.InvalidRecordError{Err: kerr.InvalidRecord}
 	index := int32(0)
-	limit := int(maxMessageBytes) - copyRoom
+	limit := int(maxMessageBytes) - forwardingRoom
 	for r, err := range b.Records(record.MaxDecompressed(maxMessageBytes)) {
 		if errors.Is(err, record.ErrTooLarge) {
 			return 0, fmt.Errorf("%w: %w", kerr.MessageTooLarge, err)
@@ -121,11 +121,11 @@ func checkRecords(b record.Batch, settings *relayconfig.Settings, maxMessageByte
 		if err != nil {
 			return 0, err
 		}
-		// The forwarded record must fit into max.message.bytes, with copyRoom added. Either of two sizes can show that it fits:
+		// The forwarded record must fit into max.message.bytes, with forwardingRoom added. Either of two sizes can show that it fits:
 		// that of the uncompressed record, or that of the whole batch, which may be smaller because it is compressed.
 		if len(b) > limit && size(r) > limit {
 			return 0, fmt.Errorf("record %d leaves less than %d bytes of max.message.bytes for the headers of its copies: %w",
-				index, copyRoom, kerr.MessageTooLarge)
+				index, forwardingRoom, kerr.MessageTooLarge)
 		}
 		h, err := header.Parse(r)
 		if err == nil {

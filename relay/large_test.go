@@ -24,7 +24,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// A copy is compressed at the default level, so it is larger than its original.
+// A forwarded record is compressed at the default level, so it is larger than its original.
 func TestRecordThatFitsOnlyAtTheBestLevel(t *testing.T) {
 	race.Skip(t, "the race detector makes compression slow")
 	t.Parallel()
@@ -59,8 +59,8 @@ func TestRecordThatFitsOnlyAtTheBestLevel(t *testing.T) {
 	})
 }
 
-// A copy has more headers than its record. The partitions of the target have three leaders, so two copies go to other brokers.
-func TestCopiesExceedTheLimitOfCompressedRecords(t *testing.T) {
+// Forwarding adds headers. The partitions of the target have three leaders, so two records go to other brokers.
+func TestForwardedRecordsExceedTheLimitOfCompressedRecords(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t, append(three(), simulator.Property("max.decompressed.message.bytes", "1000")))
@@ -74,7 +74,7 @@ func TestCopiesExceedTheLimitOfCompressedRecords(t *testing.T) {
 			partitions[r.Partition] = true
 		}
 		if len(partitions) != 3 {
-			t.Errorf("the copies are only in the partitions %v", partitions)
+			t.Errorf("the forwarded records are only in the partitions %v", partitions)
 		}
 	})
 }
@@ -101,7 +101,7 @@ func TestClientCannotSendAnOversizeBatch(t *testing.T) {
 // It measures the heap while the relay works. So it does not run in parallel, and needs a real clock and a real disk.
 func TestLargeRecordsInManyPartitions(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it copies 384 MiB")
+		t.Skip("it forwards 384 MiB")
 	}
 	race.Skip(t, "the race detector makes compression slow")
 	const partitions, size, most = 32, 12 << 20, 250 << 20
@@ -124,7 +124,7 @@ func TestLargeRecordsInManyPartitions(t *testing.T) {
 	}
 	c.produce(commits...)
 	live, peak := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}, uint64(0)
-	poll.Within(3*time.Minute).Until(c, "the copies", func() bool {
+	poll.Within(3*time.Minute).Until(c, "the forwarded records", func() bool {
 		runtime.GC()
 		metrics.Read(live)
 		peak = max(peak, live[0].Value.Uint64())

@@ -36,7 +36,7 @@ func withOneAndThreeBrokers(t *testing.T, test func(t *testing.T, brokers int)) 
 	}
 }
 
-// passOn produces the numbers from first up to end, each in a batch of its own, and waits for their copies.
+// passOn produces the numbers from first up to end, each in a batch of its own, and waits until they are forwarded.
 func (c *cluster) passOn(first, end int) {
 	c.Helper()
 	for i := first; i < end; i++ {
@@ -102,7 +102,7 @@ func (c *cluster) wantInOrder(want string) {
 	}
 }
 
-func TestTargetLosesCopies(t *testing.T) {
+func TestTargetLosesRecords(t *testing.T) {
 	withOneAndThreeBrokers(t, func(t *testing.T, brokers int) {
 		c := startForLosses(t, brokers, "flush.messages=1")
 		c.passOn(0, 10)
@@ -137,7 +137,7 @@ func TestRelayLosesSteps(t *testing.T) {
 	}
 }
 
-func TestCopiesWithoutOriginalsAreReported(t *testing.T) {
+func TestLostRecordsWithoutOriginalsAreReported(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := startForLosses(t, 1, "segment.ms=1000", "file.delete.delay.ms=5000", ".check.topic=failed")

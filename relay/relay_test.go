@@ -109,7 +109,7 @@ func TestInvalidRecordsAreRefused(t *testing.T) {
 }
 
 // With equal limits, such a record would fit neither into its target nor into the failed topic.
-func TestRecordLeavesRoomForItsCopy(t *testing.T) {
+func TestRecordLeavesRoomForTheRelaysHeaders(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t, []simulator.Option{simulator.Property("message.max.bytes", "10000")})

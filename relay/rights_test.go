@@ -89,7 +89,7 @@ func TestRightsOfRoutes(t *testing.T) {
 		// A producer needs no right to the targets.
 		c.allow("peer", kadm.OpWrite, "in")
 		c.must(c.clientOf("peer").ProduceSync(c.ctx, message("a")).FirstErr())
-		poll.Until(c, "the copy", func() bool { return c.size("checks") == 1 })
+		poll.Until(c, "the forwarded record", func() bool { return c.size("checks") == 1 })
 	})
 }
 
@@ -139,7 +139,7 @@ func TestSteeringNeedsRead(t *testing.T) {
 	})
 }
 
-func TestClientIDOfCopiesNeedsClusterAction(t *testing.T) {
+func TestClientIDOfTheRelayNeedsClusterAction(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := startWithACLs(t)
@@ -177,7 +177,7 @@ func TestClientIDOfCopiesNeedsClusterAction(t *testing.T) {
 	})
 }
 
-func TestRightsToReadCopiesBack(t *testing.T) {
+func TestRightsToReadTargetsBack(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := startWithACLs(t)

@@ -31,8 +31,8 @@ type deadLetter struct {
 	undecodable error         // why the record's batch cannot be decoded
 }
 
-// isCopied reports whether a dead letter keeps its record's header with this name. It drops the headers that it gets anew.
-func isCopied(name []byte) bool {
+// isKept reports whether a dead letter keeps its record's header with this name. It drops the headers that it gets anew.
+func isKept(name []byte) bool {
 	switch string(name) {
 	case sharestatus.HeaderTopic, sharestatus.HeaderPartition, sharestatus.HeaderOffset, sharestatus.HeaderGroup,
 		sharestatus.HeaderDeliveryCount, sharestatus.HeaderMessage, sharestatus.HeaderHops, sharestatus.HeaderPath:
@@ -43,10 +43,10 @@ func isCopied(name []byte) bool {
 
 // origin says where dead letters come from, and where they go.
 type origin struct {
-	group      string
-	source     protocol.TopicPartition
-	target     string // the dead letter topic
-	copyRecord bool   // the dead letter gets the record's key, value and headers
+	group       string
+	source      protocol.TopicPartition
+	target      string // the dead letter topic
+	withContent bool   // the dead letter gets the record's key, value and headers
 }
 
 func causeText(cause state.Cause) string {
@@ -81,7 +81,7 @@ func (l *deadLetter) appendTo(b *record.Builder, o origin, content *record.Recor
 		add(sharestatus.HeaderHops, strconv.Itoa(l.hops))
 		add(sharestatus.HeaderPath, l.path(o))
 	}
-	b.AppendCopy(time.Now().UnixMilli(), content, isCopied, headers...)
+	b.AppendCopy(time.Now().UnixMilli(), content, isKept, headers...)
 }
 
 // fill copies what the dead letter needs from its record. It returns the size of the copied record, or 0.
@@ -94,7 +94,7 @@ func (l *deadLetter) fill(r *record.Record, codec record.Codec, o origin) (size 
 	l.hops = nextHops(r)
 	l.recordPath = pathOf(r, o.source.Topic)
 	switch {
-	case !o.copyRecord:
+	case !o.withContent:
 		return 0, nil
 	case r.Size() < roundBytes:
 		l.content = r.Clone()

@@ -48,7 +48,7 @@ func (w *deadLetterWriter) writeRound(ctx context.Context, due []queue.DeadLette
 }
 
 func (w *deadLetterWriter) origin() origin {
-	return origin{group: w.key.Group, source: w.name, target: w.settings.DeadLetterTopic, copyRecord: w.settings.CopyRecord}
+	return origin{group: w.key.Group, source: w.name, target: w.settings.DeadLetterTopic, withContent: w.settings.CopyRecord}
 }
 
 // dropLooping archives the records that go round in a circle of dead letter topics, and returns the dead letters of the others.

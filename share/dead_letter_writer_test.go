@@ -188,7 +188,7 @@ func TestLetterAllocatesNothingForAHeader(t *testing.T) {
 		f.appendTo(jobs0, f.build(record.NewBuilder().SetCodec(record.LZ4, record.DefaultLevel), 1, 0, slices.Repeat([]record.Header{{Key: []byte{}}}, headers)...))
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		letters, err := readDeadLetters(f.Context(), f.partition(jobs0), f.log(), []queue.DeadLetter{{}}, origin{copyRecord: true})
+		letters, err := readDeadLetters(f.Context(), f.partition(jobs0), f.log(), []queue.DeadLetter{{}}, origin{withContent: true})
 		runtime.ReadMemStats(&after)
 		f.must(err)
 		if n := after.TotalAlloc - before.TotalAlloc; n > 24*headers || cap(letters[0].batch) > headers/10 {

@@ -217,13 +217,13 @@ func TestTransactions(t *testing.T) {
 			txn := func(offset, producer int64, sequence int32) []byte {
 				return f.build(f.at(offset).SetProducer(producer, 0, sequence).SetTransactional(true), 2, 0)
 			}
-			f.copyIn(txn(0, 7, 0), txn(2, 8, 0), f.marker(4, 7, false), f.marker(5, 8, true), txn(6, 7, 2), f.marker(8, 7, true), txn(9, 8, 2))
+			f.appendAsFollower(txn(0, 7, 0), txn(2, 8, 0), f.marker(4, 7, false), f.marker(5, 8, true), txn(6, 7, 2), f.marker(8, 7, true), txn(9, 8, 2))
 			w := f.worker()
 			w.fetch(want)
 			if committed {
 				w.fetch("", ack(2, 3, queue.Accept), ack(6, 7, queue.Accept))
 				f.wantStoredStart(9)
-				f.copyIn(f.marker(11, 8, false))
+				f.appendAsFollower(f.marker(11, 8, false))
 				w.fetch("")
 				f.wantStoredStart(12) // the lag is 0
 			}
@@ -233,7 +233,7 @@ func TestTransactions(t *testing.T) {
 
 func TestCompactedLog(t *testing.T) {
 	bubble(t, func(f *fixture) {
-		f.copyIn(f.build(f.at(5), 2, 0), record.AppendEmpty(nil, f.build(f.at(7), 3, 0)), f.build(f.at(50_000), 1, 0))
+		f.appendAsFollower(f.build(f.at(5), 2, 0), record.AppendEmpty(nil, f.build(f.at(7), 3, 0)), f.build(f.at(50_000), 1, 0))
 		w := f.worker()
 		w.fetch("5-6×1 50000-50000×1")
 		w.ack("", ack(5, 6, queue.Gap, queue.Accept), ack(50_000, 50_000, queue.Accept))
@@ -254,7 +254,7 @@ func TestOldMessageFormat(t *testing.T) {
 		f.set(func(r *queue.Rules) { r.DeadLetterTopic, r.CopyRecord = "dlq.jobs", true })
 		inner, err := record.Compress(nil, append(oldMessage(0, record.None, []byte("b")), oldMessage(1, record.None, []byte("c"))...), record.Gzip, record.DefaultLevel)
 		f.must(err)
-		f.copyIn(oldMessage(0, record.None, []byte("a")), oldMessage(2, record.Gzip, inner), oldMessage(3, record.None, nil))
+		f.appendAsFollower(oldMessage(0, record.None, []byte("a")), oldMessage(2, record.Gzip, inner), oldMessage(3, record.None, nil))
 		w := f.worker()
 		w.limits.MaxRecords, w.limits.Exact = 2, true
 		w.fetch("0-1×1")

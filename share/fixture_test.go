@@ -212,8 +212,8 @@ func (f *fixture) produce(batches ...int) {
 	}
 }
 
-// copyIn appends entries to partition 0 as they are, as a follower does.
-func (f *fixture) copyIn(entries ...[]byte) {
+// appendAsFollower appends entries to partition 0 as they are, as a follower does.
+func (f *fixture) appendAsFollower(entries ...[]byte) {
 	f.Helper()
 	for _, e := range entries {
 		_, err := f.log().AppendAsFollower(e, f.epoch)

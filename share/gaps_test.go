@@ -104,7 +104,7 @@ func TestGapsInOldMessagesAreNoJobs(t *testing.T) {
 		f.set(func(q *queue.Rules) { q.Prefetch = 1 })
 		inner, err := record.Compress(nil, append(oldMessage(0, record.None, nil), oldMessage(3, record.None, nil)...), record.Gzip, record.DefaultLevel)
 		f.must(err)
-		f.copyIn(oldMessage(1, record.None, nil), oldMessage(7, record.Gzip, inner))
+		f.appendAsFollower(oldMessage(1, record.None, nil), oldMessage(7, record.Gzip, inner))
 		f.worker().takeOneByOne(1, 4, 7)
 	})
 }
@@ -119,7 +119,7 @@ func TestGapsInTieredRecordsAreNoJobs(t *testing.T) {
 					for range 6 {
 						b.Append(time.Now().UnixMilli(), []byte("a"), make([]byte, 20_000))
 					}
-					f.copyIn(f.retain(f.build(b, 0, 0), first+1, first+3))
+					f.appendAsFollower(f.retain(f.build(b, 0, 0), first+1, first+3))
 				}
 				f.offload()
 				w.takeOneByOne(1, 3, 11, 13, 21, 23)
@@ -135,7 +135,7 @@ func TestPrefetchIsFilledWithRecords(t *testing.T) {
 		bubble(t, func(f *fixture) {
 			f.set(func(q *queue.Rules) { q.Prefetch, q.ReadCommitted, q.OrderByKey = 3, true, ordered })
 			aborted := f.build(f.at(8).SetProducer(7, 0, 0).SetTransactional(true), 2, 0)
-			f.copyIn(f.retain(f.build(f.at(0), 5, 0), 1, 3), record.AppendEmpty(nil, f.build(f.at(5), 3, 0)), aborted, f.marker(10, 7, false), f.build(f.at(20), 2, 0))
+			f.appendAsFollower(f.retain(f.build(f.at(0), 5, 0), 1, 3), record.AppendEmpty(nil, f.build(f.at(5), 3, 0)), aborted, f.marker(10, 7, false), f.build(f.at(20), 2, 0))
 			w := f.worker()
 			w.fetch("1-1×1 3-3×1 20-20×1")
 			w.fetch("21-21×1", ack(3, 3, queue.Accept))

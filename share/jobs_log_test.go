@@ -132,7 +132,7 @@ func TestInflatingBatchKeepsTheOrder(t *testing.T) {
 		}
 		batch, err := b.Build()
 		f.must(err)
-		f.copyIn(batch)
+		f.appendAsFollower(batch)
 		f.appendKeys(record.None, 0, "a")
 		w := f.worker()
 		for offset := range int64(3) {

@@ -89,7 +89,7 @@ func TestTieredAbortedRecordsAreSkipped(t *testing.T) {
 		for producer := range int64(2) { // each fills a segment
 			f.appendTo(jobs0, f.build(record.NewBuilder().SetProducer(producer, 0, 0).SetTransactional(true), 2, 20_000))
 		}
-		f.copyIn(f.marker(4, 0, false), f.marker(5, 1, true))
+		f.appendAsFollower(f.marker(4, 0, false), f.marker(5, 1, true))
 		f.offload()
 		w.fetch("2-3×1")
 	})

@@ -34,7 +34,7 @@ const (
 	SentBefore Outcome = "sent-before"  // by a run that was interrupted
 	Duplicate  Outcome = "duplicate"    // an earlier letter of this run has the same record
 	Old        Outcome = "old"          // an earlier run may have sent the letter, so long ago that its position has expired
-	NoCopy     Outcome = "no-copy"      // the letter only names its record, without its key, value or headers
+	NoContent  Outcome = "no-copy"      // the letter only names its record, without its key, value or headers
 	OtherTopic Outcome = "other-topic"  // the group does not read the partition that the letter names
 	Superseded Outcome = "superseded"   // the topic is compacted, and the record is no longer the last committed one with its key
 	Undecided  Outcome = "undecided"    // the topic is compacted, and an open transaction hides whether it is superseded
@@ -94,7 +94,7 @@ func parse(r *kgo.Record, group string) Letter {
 	l.Deliveries, _ = strconv.Atoi(headers[sharestatus.HeaderDeliveryCount])
 	l.Outcome = Sent
 	if r.Key == nil && r.Value == nil && ownHeaderCount == 0 {
-		l.Outcome = NoCopy
+		l.Outcome = NoContent
 	}
 	return l
 }

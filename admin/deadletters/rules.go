@@ -64,7 +64,7 @@ var omissions = []Omission{
 	{Outcome: SentBefore, why: "an interrupted run has sent them"},
 	{Outcome: Duplicate, why: "an earlier letter has the same record"},
 	{
-		Outcome: NoCopy,
+		Outcome: NoContent,
 		why:     "they have no copy of the record, because the broker could not read it or " + groupconfig.CopyRecord + " was false",
 	},
 	{Outcome: NotALetter, why: "they lack the headers of a dead letter"},

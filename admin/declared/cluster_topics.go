@@ -16,10 +16,10 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/admin/queues"
-	"github.com/gracchus-mq/gracchus/config/copytopic"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/config/targettopic"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -119,7 +119,7 @@ func matters(v admin.ConfigValue, t topic) bool {
 
 // settingsFromSources lists the durability settings. When the plan creates a topic for the records of other topics, such as a dead
 // letter topic, it copies these settings from those sources.
-var settingsFromSources = copytopic.Names()
+var settingsFromSources = targettopic.Names()
 
 // replicasAfterMoves returns how many replicas each partition that is being reassigned will have in the end. Until then it has
 // both its old and its new replicas. The result is empty if the user may not list reassignments.

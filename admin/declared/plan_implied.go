@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/admin/newtopic"
-	"github.com/gracchus-mq/gracchus/config/copytopic"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/config/targettopic"
 )
 
 // A file implies these topics: a queue's dead letter topic, and the failed topic and the check topic of a relay topic.
@@ -55,7 +55,7 @@ const unknownReplicas = 0
 
 // inheritedSettings returns the settings that make a new topic as durable as source. It lowers min.insync.replicas to the new topic's
 // number of replicas, unless that is unknownReplicas.
-func inheritedSettings(name string, source copytopic.Topic, replicas int) map[string]string {
+func inheritedSettings(name string, source targettopic.Topic, replicas int) map[string]string {
 	source.Replicas = replicas
 	return newtopic.AsSafeAs(name, source, newtopic.DefaultSize).Settings
 }
@@ -63,7 +63,7 @@ func inheritedSettings(name string, source copytopic.Topic, replicas int) map[st
 // newImpliedTopic returns the definition of an implied topic that does not exist. It gets the highest number of replicas among its
 // sources, and the safest of their values for each durability setting, such as min.insync.replicas.
 func (p *planner) newImpliedTopic(name string, sources []string) topic {
-	safest := copytopic.Strongest(p.plannedDurability(sources, nil), sources)
+	safest := targettopic.Strongest(p.plannedDurability(sources, nil), sources)
 	hasReplicaCount := func(source string) bool { return p.exists(source) || p.file.topics[source].replicas > 0 }
 	if slices.ContainsFunc(sources, hasReplicaCount) {
 		return topic{replicas: safest.Replicas, config: inheritedSettings(name, safest, safest.Replicas)}
@@ -79,12 +79,12 @@ func (p *planner) newImpliedTopic(name string, sources []string) topic {
 
 // plannedDurability returns the replicas and the durability settings that the named topics will have after the plan. A new topic that
 // the file only implies is looked up in definitions, which may be nil. If it is not there, it has the brokers' defaults.
-func (p *planner) plannedDurability(names []string, definitions map[string]topic) map[string]copytopic.Topic {
+func (p *planner) plannedDurability(names []string, definitions map[string]topic) map[string]targettopic.Topic {
 	brokerDefaults := map[string]string{} // as far as the existing topics show them
 	for _, name := range names {
 		maps.Copy(brokerDefaults, durabilityDefaults(p.cluster.topics[name]))
 	}
-	all := map[string]copytopic.Topic{}
+	all := map[string]targettopic.Topic{}
 	for _, name := range names {
 		present, exists := p.cluster.topics[name]
 		t, declared := p.file.topics[name]
@@ -104,7 +104,7 @@ func (p *planner) plannedDurability(names []string, definitions map[string]topic
 			defaults = brokerDefaults
 			defaultReplicas = max(p.cluster.topicDefaults.Replicas, unknownReplicas) // a negative default counts as unknown
 		}
-		all[name] = copytopic.Topic{Replicas: cmp.Or(t.replicas, defaultReplicas), Settings: merged(defaults, t.config), Overrides: t.config}
+		all[name] = targettopic.Topic{Replicas: cmp.Or(t.replicas, defaultReplicas), Settings: merged(defaults, t.config), Overrides: t.config}
 	}
 	return all
 }

@@ -156,7 +156,7 @@ func WeakTopics(t *RelayTopic) (problems []Problem) {
 func blockedTargets(t *RelayTopic) (problems []Problem) {
 	type target struct {
 		first      relaystatus.Blocked // the first of its blocked partitions that was found; the problem quotes its error
-		copies     int64
+		records    int64
 		blockedMS  int64    // the longest time for which one of its partitions has been blocked
 		partitions []string // the names of its blocked partitions
 	}
@@ -174,7 +174,7 @@ func blockedTargets(t *RelayTopic) (problems []Problem) {
 				targets = append(targets, one)
 			}
 			one.blockedMS = max(one.blockedMS, blockedForMS(p, b))
-			one.copies += b.Copies
+			one.records += b.Copies
 			one.partitions = append(one.partitions, BlockedName(b))
 		}
 	}
@@ -184,7 +184,7 @@ func blockedTargets(t *RelayTopic) (problems []Problem) {
 			Level: Warning,
 			Check: CheckRelayBlocked,
 			What: fmt.Sprintf("Topic %s does not take %s from relay topic %s: %s.",
-				one.first.Topic, number(int(one.copies), "copy", "copies"), t.Name, one.first.Error),
+				one.first.Topic, number(int(one.records), "copy", "copies"), t.Name, one.first.Error),
 			Do: "Remove the cause that the error names, such as a missing leader or a setting that refuses the records; " +
 				"the copies wait and then follow.",
 		}.affecting(names)

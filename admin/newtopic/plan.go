@@ -13,14 +13,14 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/config/copytopic"
+	"github.com/gracchus-mq/gracchus/config/targettopic"
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // This file plans additional topics that a command has to create, such as the targets of a relay topic, or a dead letter topic. The
-// "safety" of a topic is how durable it is: its replication factor and its durability settings. A copytopic.Topic holds both.
+// "safety" of a topic is how durable it is: its replication factor and its durability settings. A targettopic.Topic holds both.
 
 // SpecialTopicError says that a topic cannot get dead letters or forwarded records, because it is an internal topic or itself a
 // relay topic.
@@ -68,7 +68,7 @@ func Missing(ctx context.Context, client *kgo.Client, names []string) (missing [
 type Planned struct {
 	Topic
 	Partitions int // 0 if the number is not known
-	Safety     copytopic.Topic
+	Safety     targettopic.Topic
 }
 
 // Validate asks the brokers whether they would create the topics. They accept a relay topic whose targets do not exist yet, if
@@ -117,7 +117,7 @@ func (t Topic) creationError(r kmsg.CreateTopicsResponseTopic) error {
 func newPlanned(t Topic, r kmsg.CreateTopicsResponseTopic) Planned {
 	settings := map[string]string{}
 	for _, c := range r.Configs {
-		if slices.Contains(copytopic.Names(), c.Name) {
+		if slices.Contains(targettopic.Names(), c.Name) {
 			settings[c.Name] = text.OrEmpty(c.Value)
 		}
 	}
@@ -125,7 +125,7 @@ func newPlanned(t Topic, r kmsg.CreateTopicsResponseTopic) Planned {
 	return Planned{
 		Topic:      t,
 		Partitions: int(max(r.NumPartitions, t.Size.Partitions, 0)),
-		Safety:     copytopic.Topic{Replicas: int(max(r.ReplicationFactor, t.Size.Replicas, 0)), Settings: settings, Overrides: t.Settings},
+		Safety:     targettopic.Topic{Replicas: int(max(r.ReplicationFactor, t.Size.Replicas, 0)), Settings: settings, Overrides: t.Settings},
 	}
 }
 
@@ -150,8 +150,8 @@ func Warnings(topics []Planned) (warnings []string) {
 }
 
 // Safety returns the replicas and durability settings that the named topics will have once the planned topics are created.
-func Safety(ctx context.Context, client *kgo.Client, names []string, planned []Planned) (map[string]copytopic.Topic, error) {
-	all := map[string]copytopic.Topic{}
+func Safety(ctx context.Context, client *kgo.Client, names []string, planned []Planned) (map[string]targettopic.Topic, error) {
+	all := map[string]targettopic.Topic{}
 	for _, t := range planned {
 		all[t.Name] = t.Safety
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/config/copytopic"
+	"github.com/gracchus-mq/gracchus/config/targettopic"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -44,12 +44,12 @@ type Topic struct {
 
 // AsSafeAs returns an ordinary topic that is as durable as source, for the dead letters or forwarded records of source. It gets
 // as many replicas as source, unless size sets a number. It also inherits some of the settings that source overrides; see
-// [copytopic.Inherit].
-func AsSafeAs(name string, source copytopic.Topic, size Size) Topic {
+// [targettopic.Inherit].
+func AsSafeAs(name string, source targettopic.Topic, size Size) Topic {
 	if size.Replicas < 1 && source.Replicas > 0 {
 		size.Replicas = int16(source.Replicas)
 	}
-	return Topic{Name: name, Kind: Ordinary, Size: size, Settings: copytopic.Inherit(source.Overrides, int(size.Replicas))}
+	return Topic{Name: name, Kind: Ordinary, Size: size, Settings: targettopic.Inherit(source.Overrides, int(size.Replicas))}
 }
 
 // entry returns the topic as a part of a request. It ignores LeadersOf, which Create applies.

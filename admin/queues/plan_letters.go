@@ -11,8 +11,8 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/newtopic"
-	"github.com/gracchus-mq/gracchus/config/copytopic"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/targettopic"
 )
 
 // This file plans the dead letter topic of a queue. A topic accepts dead letters only if its setting groupconfig.TopicEnable is
@@ -41,7 +41,7 @@ func (p *planner) planDeadLetters(ctx context.Context) error {
 
 // safetyByTopic returns the replication factor and the durability settings that the queue's topics and its dead letter topic will
 // have. It waits only a few seconds for the brokers, so the result can lack some topics.
-func (p *planner) safetyByTopic(ctx context.Context) map[string]copytopic.Topic {
+func (p *planner) safetyByTopic(ctx context.Context) map[string]targettopic.Topic {
 	planned := p.NewTopics
 	if p.NewLetterTopic != nil {
 		planned = append(slices.Clip(planned), *p.NewLetterTopic)
@@ -97,7 +97,7 @@ func (p *Plan) designLetterTopic(ctx context.Context, client *kgo.Client, planne
 	if err != nil {
 		return newtopic.Topic{}, err
 	}
-	t := newtopic.AsSafeAs(p.wish.LetterTopic, copytopic.Strongest(safety, p.topics), p.wish.Size)
+	t := newtopic.AsSafeAs(p.wish.LetterTopic, targettopic.Strongest(safety, p.topics), p.wish.Size)
 	t.Kind = newtopic.DeadLetters
 	t.Settings[groupconfig.TopicEnable] = "true"
 	return t, nil

@@ -9,8 +9,8 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/config/copytopic"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/targettopic"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -38,8 +38,8 @@ func (q Queue) CheckLetterTopic() error {
 
 // SafetyWarnings warns if the dead letter topic is less safe than the topics of the queue. safety has the replication factor
 // and the durability settings of each topic.
-func (q Queue) SafetyWarnings(safety map[string]copytopic.Topic) []string {
-	lacks := copytopic.LacksSafety(copytopic.Strongest(safety, q.Topics), safety[q.LetterTopic])
+func (q Queue) SafetyWarnings(safety map[string]targettopic.Topic) []string {
+	lacks := targettopic.LacksSafety(targettopic.Strongest(safety, q.Topics), safety[q.LetterTopic])
 	return diagnose.Sentences(diagnose.WeakLetterTopic(&diagnose.Queue{
 		Name:                 q.Name,
 		DeadLetterTopic:      q.LetterTopic,

@@ -14,7 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/admin/newtopic"
-	"github.com/gracchus-mq/gracchus/config/copytopic"
+	"github.com/gracchus-mq/gracchus/config/targettopic"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -44,7 +44,7 @@ func PlanCreation(ctx context.Context, client *kgo.Client, t *Topic) (*Creation,
 	if err != nil {
 		return nil, err
 	}
-	model := copytopic.Topic{Overrides: t.Config} // the relay topic's replicas and settings, which new targets must match
+	model := targettopic.Topic{Overrides: t.Config} // the relay topic's replicas and settings, which new targets must match
 	if presence != Missing {
 		model, err = t.modelFromExisting(ctx, client, presence)
 		if err != nil {
@@ -73,7 +73,7 @@ func PlanCreation(ctx context.Context, client *kgo.Client, t *Topic) (*Creation,
 
 // missingTargets returns a topic to create for each name that does not exist. Each is as durable as model, the relay topic.
 func missingTargets(
-	ctx context.Context, client *kgo.Client, names []string, model copytopic.Topic, size newtopic.Size,
+	ctx context.Context, client *kgo.Client, names []string, model targettopic.Topic, size newtopic.Size,
 ) (topics []newtopic.Topic, err error) {
 	missing, err := newtopic.Missing(ctx, client, names)
 	for _, name := range missing {
@@ -102,7 +102,7 @@ func errExists(format string, args ...any) error {
 
 // modelFromExisting returns the number of replicas and the settings that the existing relay topic will have, as the model for new
 // targets. It fails if that topic differs from the requested one, t.
-func (t *Topic) modelFromExisting(ctx context.Context, client *kgo.Client, presence Presence) (model copytopic.Topic, err error) {
+func (t *Topic) modelFromExisting(ctx context.Context, client *kgo.Client, presence Presence) (model targettopic.Topic, err error) {
 	const differs = "relay topic %s exists already, but "
 	size, err := newtopic.DefaultSize.Like(ctx, client, t.Name)
 	if err != nil {
@@ -127,7 +127,7 @@ func (t *Topic) modelFromExisting(ctx context.Context, client *kgo.Client, prese
 				t.Name, name, has, wanted)
 		}
 	}
-	model = copytopic.Topic{Replicas: int(size.Replicas), Overrides: present.Own(resource)}
+	model = targettopic.Topic{Replicas: int(size.Replicas), Overrides: present.Own(resource)}
 	maps.Copy(model.Overrides, t.Config)
 	return model, nil
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/admin/newtopic"
-	"github.com/gracchus-mq/gracchus/config/copytopic"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/config/targettopic"
 	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
@@ -88,7 +88,7 @@ func (c *RouteChange) planTargets(
 		return err
 	}
 	// New targets take the relay topic as their model, because they should keep their records just as safely.
-	model := copytopic.Topic{Replicas: int(relaySize.Replicas), Overrides: present.Own(relay)}
+	model := targettopic.Topic{Replicas: int(relaySize.Replicas), Overrides: present.Own(relay)}
 	topics, err := missingTargets(ctx, client, targets, model, size)
 	if err != nil {
 		return err

@@ -12,8 +12,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/newtopic"
-	"github.com/gracchus-mq/gracchus/config/copytopic"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/config/targettopic"
 	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
@@ -54,10 +54,10 @@ func likelyMistake(condition string) string {
 
 // SafetyWarnings warns of the targets that accept only smaller records than the relay topic, or are less durable. name is the
 // relay topic. safety has the replication factor and the settings of each of these topics.
-func SafetyWarnings(name string, targets []string, safety map[string]copytopic.Topic) []string {
+func SafetyWarnings(name string, targets []string, safety map[string]targettopic.Topic) []string {
 	relay := diagnose.RelayTopic{Name: name}
 	for _, target := range targets {
-		if lacks := copytopic.Lacks(safety[name], safety[target]); len(lacks) > 0 {
+		if lacks := targettopic.Lacks(safety[name], safety[target]); len(lacks) > 0 {
 			relay.Weak = append(relay.Weak, diagnose.WeakTopic{Name: target, Lacks: lacks})
 		}
 	}

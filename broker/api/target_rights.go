@@ -75,7 +75,7 @@ func (t targetRights) checkNoLeak(topic string) error {
 	if err != nil {
 		return err
 	}
-	isTarget := slices.ContainsFunc(exposed, func(s *relayconfig.Settings) bool { return s.CopiesTo(topic) })
+	isTarget := slices.ContainsFunc(exposed, func(s *relayconfig.Settings) bool { return s.ForwardsTo(topic) })
 	if !isTarget {
 		return nil
 	}

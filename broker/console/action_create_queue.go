@@ -20,7 +20,7 @@ import (
 // The values of the choices in the form of a new queue. The empty value is the default of each.
 const (
 	onlyNewRecords = "new"
-	copyLetters    = "copy"
+	keepLetters    = "copy"
 	orderByKey     = "key"
 )
 
@@ -79,8 +79,8 @@ func newQueueFields() []field {
 			Help: "Such as 10s, 1m, 1h. After a failure, a job waits this long for its next delivery. The last wait repeats."},
 		{Name: "deliveries", Label: "Deliveries of a job", Type: "number", Example: "Default",
 			Help: "The queue gives a job up after so many. The default is usually 5, or as many as the waits need."},
-		{Name: "letters", Label: "Jobs that are given up", Options: []string{"", copyLetters},
-			Titles: map[string]string{"": "Drop them", copyLetters: "Keep them as dead letters"},
+		{Name: "letters", Label: "Jobs that are given up", Options: []string{"", keepLetters},
+			Titles: map[string]string{"": "Drop them", keepLetters: "Keep them as dead letters"},
 			Help:   "Dead letters go to the topic dlq.NAME, from where you can send them back."},
 		{Name: "lock", Label: "Time for a job", Example: "5m",
 			Help: "Such as 30s or 1h. After that, another worker gets the job. The word session means as long as the worker lives."},
@@ -124,7 +124,7 @@ func parseNewQueue(r *request) (queues.Wish, error) {
 		}
 		wish.Set = append(wish.Set, setting)
 	}
-	if r.field("letters") == copyLetters {
+	if r.field("letters") == keepLetters {
 		wish.LetterTopic = queues.DefaultLetterTopic(wish.Name)
 		letters, err := queues.LetterSettings(wish.LetterTopic)
 		if err != nil {

@@ -48,7 +48,7 @@ func resendLetters(r *request) (*dialog, error) {
 }
 
 var outcomeTitles = map[deadletters.Outcome]string{
-	deadletters.Sent: "Send", deadletters.SentBefore: "Sent before", deadletters.Duplicate: "Duplicate", deadletters.NoCopy: "No copy",
+	deadletters.Sent: "Send", deadletters.SentBefore: "Sent before", deadletters.Duplicate: "Duplicate", deadletters.NoContent: "No copy",
 	deadletters.NotALetter: "Not a letter", deadletters.OtherTopic: "Other topic", deadletters.Superseded: "Superseded",
 	deadletters.Undecided: "Undecided", deadletters.NoKey: "No key", deadletters.Old: "Old",
 }

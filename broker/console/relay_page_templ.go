@@ -94,7 +94,7 @@ func (p relayPage) html() templ.Component {
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}
-		templ_7745c5c3_Err = markedFact("Failed", p.count(failedCopies(p.Sum)), "warn", failedCopies(p.Sum) != 0).Render(ctx, templ_7745c5c3_Buffer)
+		templ_7745c5c3_Err = markedFact("Failed", p.count(failureCount(p.Sum)), "warn", failureCount(p.Sum) != 0).Render(ctx, templ_7745c5c3_Buffer)
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}
@@ -957,7 +957,7 @@ func (p relayPage) partitions() templ.Component {
 						return templ_7745c5c3_Err
 					}
 					var templ_7745c5c3_Var47 string
-					templ_7745c5c3_Var47, templ_7745c5c3_Err = templ.JoinStringErrs(formatCount(failedCopies(row.Partition)))
+					templ_7745c5c3_Var47, templ_7745c5c3_Err = templ.JoinStringErrs(formatCount(failureCount(row.Partition)))
 					if templ_7745c5c3_Err != nil {
 						return templ.Error{Err: templ_7745c5c3_Err, FileName: `relay_page.templ`, Line: 177, Col: 61}
 					}

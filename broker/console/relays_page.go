@@ -50,8 +50,8 @@ func (r relayRow) overdue() string {
 	return formatOverdue(r.Sum.OverdueMS)
 }
 
-// failedCopies returns the number of records that went to the failed topic, for all causes together.
-func failedCopies(p relaystatus.Partition) (sum int64) {
+// failureCount returns the number of records that went to the failed topic, for all causes together.
+func failureCount(p relaystatus.Partition) (sum int64) {
 	for _, n := range p.Failed {
 		sum += n
 	}

@@ -198,7 +198,7 @@ func (f *resendFlags) send(
 	}
 	err := cmdline.PrintResult(cmd, report, func() error { return report.print(cmd.OutOrStdout(), cmd.ErrOrStderr(), complete) })
 	// No flag can send letters with these outcomes. The run has skipped them, so end with an error that the user notices.
-	unsendable := report.Counts[deadletters.NoCopy] + report.Counts[deadletters.NotALetter] + report.Counts[deadletters.NoKey]
+	unsendable := report.Counts[deadletters.NoContent] + report.Counts[deadletters.NotALetter] + report.Counts[deadletters.NoKey]
 	if unsendable > 0 && f.execute {
 		howMany := text.Count(unsendable, "record")
 		err = errors.Join(err, fmt.Errorf("%s of topic %s cannot be sent; the next run goes on behind them", howMany, r.Topic))

@@ -36,7 +36,7 @@ func (g *GroupConfigs) checkChange(ctx context.Context, group string, before, af
 	}
 	// The change may make the brokers write more of the queue's records to the dead letter topic, or write them to another
 	// topic. Then the author must be allowed to read those records.
-	if changesDeadLetterCopies(&g.Limits.Settings(before).Queue, &g.Limits.Settings(after).Queue) {
+	if changesDeadLetterContent(&g.Limits.Settings(before).Queue, &g.Limits.Settings(after).Queue) {
 		if err := rights.CheckRead(ctx, group); err != nil {
 			return err
 		}

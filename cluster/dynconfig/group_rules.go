@@ -11,9 +11,9 @@ import (
 // at the queue's records by changing settings, for example by lowering the delivery limit. These functions recognize such
 // changes. A client may make them only if it has the right to read the queue's records.
 
-// changesDeadLetterCopies reports whether the new settings write dead letters, and either use another topic or may give up
+// changesDeadLetterContent reports whether the new settings write dead letters, and either use another topic or may give up
 // other records than the old settings.
-func changesDeadLetterCopies(old, now *groupconfig.Queue) bool {
+func changesDeadLetterContent(old, now *groupconfig.Queue) bool {
 	if !now.CopyRecord || now.DeadLetterTopic == "" {
 		return false
 	}

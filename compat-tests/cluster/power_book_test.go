@@ -19,7 +19,7 @@ import (
 //   - No producer is fenced in two starts after a failure.
 //   - doctor warns of losses. The reports have each lost record by its offset, and each transaction that has lost a part by its id.
 //   - A topic with flush.messages=1 loses nothing. A transaction that has only such topics stays whole.
-//   - Each record of the relay topic has exactly one copy.
+//   - Each record of the relay topic is forwarded exactly once.
 
 // powerWrite is a transaction, or some records of a plain producer.
 type powerWrite struct {
@@ -221,7 +221,7 @@ func (b *powerBook) judge(sent powerSnapshot, logs *powerLogs, reports []lossRep
 	}
 	// A fault causes many complaints of one kind, which must not hide the others.
 	few := func(wrong []string) []string { return wrong[:min(len(wrong), 4)] }
-	return slices.Concat(few(b.checkCommitted("a new consumer", logs.values())), few(reused), few(unreported), few(broken), few(logs.surplusCopies()))
+	return slices.Concat(few(b.checkCommitted("a new consumer", logs.values())), few(reused), few(unreported), few(broken), few(logs.surplusForwarded()))
 }
 
 // judgeRecords complains about each acknowledged record that is lost, unless a report has its offset.
@@ -315,20 +315,20 @@ func (l *powerLogs) checkHasLatest(sent powerSnapshot) error {
 	return nil
 }
 
-func (l *powerLogs) checkCopied(originals map[string]int) error {
+func (l *powerLogs) checkForwarded(originals map[string]int) error {
 	for value, n := range originals {
-		if l.counts[copiesTopic][value] < n {
+		if l.counts[forwardedTopic][value] < n {
 			return fmt.Errorf("%s has none", value)
 		}
 	}
 	return nil
 }
 
-// surplusCopies allows one copy of an original that is lost.
-func (l *powerLogs) surplusCopies() (wrong []string) {
-	for value, n := range l.counts[copiesTopic] {
+// surplusForwarded allows one forwarded record whose original is lost.
+func (l *powerLogs) surplusForwarded() (wrong []string) {
+	for value, n := range l.counts[forwardedTopic] {
 		if n > max(l.counts[originalsTopic][value], 1) {
-			wrong = append(wrong, fmt.Sprintf("%s has %d copies", value, n))
+			wrong = append(wrong, fmt.Sprintf("%s was forwarded %d times", value, n))
 		}
 	}
 	return wrong

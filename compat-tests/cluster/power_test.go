@@ -57,7 +57,7 @@ const (
 	paymentsTopic  = "payments" // for transactions
 	syncedTopic    = "synced"   // for transactions, with flush.messages=1
 	originalsTopic = "originals"
-	copiesTopic    = "copies" // the target of the relay topic "originals"
+	forwardedTopic = "forwarded" // the target of the relay topic "originals"
 
 	powerPartitions = 2
 )
@@ -95,10 +95,10 @@ func newPowerWorld(t *testing.T, site *poweredSite, random *rand.Rand) *powerWor
 	w.readers = startReaders(t, site.cluster.Addrs())
 	w.createTopic(eventsTopic)
 	w.createTopic(paymentsTopic)
-	w.createTopic(copiesTopic)
+	w.createTopic(forwardedTopic)
 	w.createTopic("failed")
 	// The checks read all originals. A relay deletes finished segments, and a repair finishes a segment of any size.
-	w.createTopic(originalsTopic, ".enable=true", ".failed.topic=failed", ".route."+copiesTopic+"=#",
+	w.createTopic(originalsTopic, ".enable=true", ".failed.topic=failed", ".route."+forwardedTopic+"=#",
 		"segment.bytes=1073741824", "file.delete.delay.ms=86400000")
 	return w
 }
@@ -203,7 +203,7 @@ func (w *powerWorld) complain(wrong []string) {
 	}
 }
 
-// readLogs reads all topics from their beginnings, until checkComplete succeeds and it has the relay's copies.
+// readLogs reads all topics from their beginnings, until checkComplete succeeds and it has the forwarded records.
 func (w *powerWorld) readLogs(checkComplete func(*powerLogs) error) *powerLogs {
 	consumer := client(w.t, w.site.cluster.Addrs(), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.ConsumeTopics(w.topics...))
@@ -221,7 +221,7 @@ func (w *powerWorld) readLogs(checkComplete func(*powerLogs) error) *powerLogs {
 	}
 	readUntil("all that must have survived can be read", func() error { return checkComplete(logs) })
 	originals := maps.Clone(logs.counts[originalsTopic])
-	readUntil("each original has a copy", func() error { return logs.checkCopied(originals) })
+	readUntil("each original is forwarded", func() error { return logs.checkForwarded(originals) })
 	return logs
 }
 

@@ -147,7 +147,7 @@ func (q *queueBook) checkOnce(sent map[place]string) {
 }
 
 // checkLetters checks that each of the records that were sent is accepted or has a dead letter. A letter must be
-// a copy of a record that was rejected, or that reached the delivery limit.
+// a dead letter of a record that was rejected, or that reached the delivery limit.
 func (q *queueBook) checkLetters(sent map[place]string, letters []*kgo.Record) {
 	dead := map[place]bool{}
 	for _, l := range letters {

@@ -39,7 +39,7 @@ func (m *relayMessage) silent() bool { return m.answerAt > 0 && !m.both }
 
 func (m *relayMessage) aborted() bool { return m.transaction != nil && !m.transaction.committed }
 
-// earliestMS returns the time before which no copy may exist.
+// earliestMS returns the time before which no forwarded record may exist.
 func (m *relayMessage) earliestMS() int64 {
 	ms := m.dueMS()
 	if m.half {
@@ -99,7 +99,7 @@ func (b *relayBook) complain(format string, args ...any) {
 	b.update(func() { b.wrong = append(b.wrong, fmt.Sprintf(format, args...)) })
 }
 
-// find returns the message of a copy, or nil.
+// find returns the message of a forwarded record, or nil.
 func (b *relayBook) find(r *kgo.Record) (m *relayMessage) {
 	b.update(func() {
 		if id, err := strconv.Atoi(string(r.Key)); err == nil && id >= 0 && id < len(b.messages) {
@@ -133,7 +133,7 @@ type relayOutput struct{ orders, europe, checks, failed []*kgo.Record }
 //     failed as unrouted, once.
 //   - No aborted, rolled-back or cancelled message is anywhere. A cancel that was not acknowledged before
 //     the due time may be failed as unknown-id instead.
-//   - No copy is older than its due time, its commit, or the end of its transaction.
+//   - No forwarded record is older than its due time, its commit, or the end of its transaction.
 //   - Messages without a delay and a decision keep their order.
 //   - The checks of a half message have the numbers 1, 2, and so on, each once, with a wait before each.
 //   - Nothing else is in these topics.
@@ -177,7 +177,7 @@ func (b *relayBook) check(found relayOutput) []string {
 	return wrong
 }
 
-// places returns where the copies of a message must be.
+// places returns where the forwarded records of a message must be.
 func (m *relayMessage) places(decisionFailed bool) (places []string) {
 	tooLate := m.decision == "cancel" && !m.inTime && decisionFailed
 	if m.aborted() || m.decision == "rollback" || m.decision == "cancel" && !tooLate {
@@ -219,7 +219,7 @@ func (m *relayMessage) checkChecks(checks []*kgo.Record) string {
 	return ""
 }
 
-// sourceOf returns the position of a copy's original.
+// sourceOf returns the position of a forwarded record's original.
 func sourceOf(r *kgo.Record) (partition int32, offset int64) {
 	_, position, _ := strings.Cut(headerOf(r, "relay.source"), ":")
 	fmt.Sscanf(position, "%d:%d", &partition, &offset)

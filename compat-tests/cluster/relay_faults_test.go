@@ -84,7 +84,7 @@ func (w *relayWorld) createTopics() {
 	flush := w.flushSetting()
 	spread := [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}
 	n := w.topics
-	// With LogAppendTime, the time of a copy does not depend on what the relay says.
+	// With LogAppendTime, the time of a forwarded record does not depend on what the relay says.
 	for i, topic := range []string{n.europe, n.checks, n.failed, n.witness} {
 		createAssigned(w.t, w.client, topic, spread[(i+2)%3:][:1], flush, "message.timestamp.type=LogAppendTime")
 	}
@@ -105,9 +105,9 @@ func (w *relayWorld) check(book *relayBook) {
 		for _, text := range wrong[:min(len(wrong), 20)] {
 			t.Errorf("%s: %s", name, text)
 		}
-		t.Logf("%s: %d messages, %d copies, %d checks, %d failed copies, %d errors",
+		t.Logf("%s: %d messages, %d forwarded records, %d checks, %d failed records, %d errors",
 			name, len(book.messages), len(found.orders)+len(found.europe), len(found.checks), len(found.failed), len(wrong))
-		w.counts["copies at "+name] += len(found.orders) + len(found.europe)
+		w.counts["forwarded records at "+name] += len(found.orders) + len(found.europe)
 		w.counts["checks at "+name] += len(found.checks)
 	}
 	for _, m := range book.messages {

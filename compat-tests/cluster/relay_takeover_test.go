@@ -175,7 +175,7 @@ func (v *relayVisit) fill() {
 	v.awaitPending(3, 2)
 }
 
-// follow lets the guest copy steps, moves and a checkpoint. After it, the old records exist only as moves.
+// follow lets the guest replicate steps, moves and a checkpoint. After it, the old records exist only as moves.
 func (v *relayVisit) follow() {
 	v.lead("in", 1)
 	v.send(v.action("half", "new-commit"), v.message("new-waiting", inAnHour), padded(v.message("large"), 50_000))
@@ -209,7 +209,7 @@ func (v *relayVisit) crash() {
 	v.guest.Heal()
 }
 
-// leadGuardedTarget checks that copies wait until the brokers' user may write to the guest's topic.
+// leadGuardedTarget checks that forwarded records wait until the brokers' user may write to the guest's topic.
 func (v *relayVisit) leadGuardedTarget() {
 	v.lead("guarded", 2)
 	v.send(v.to("guarded", "with an ACL"))

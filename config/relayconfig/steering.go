@@ -30,7 +30,7 @@ func SteersDifferently(before, after map[string]string) bool {
 	return false
 }
 
-// CopiesTo reports whether a route or the alternate topic names a topic.
-func (s *Settings) CopiesTo(topic string) bool {
+// ForwardsTo reports whether a route or the alternate topic names a topic.
+func (s *Settings) ForwardsTo(topic string) bool {
 	return s.AlternateTopic == topic || slices.ContainsFunc(s.Routes, func(r Route) bool { return r.Target == topic })
 }

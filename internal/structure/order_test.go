@@ -121,7 +121,7 @@ var layers = []string{
 
 	"config",
 	"config/dataloss",
-	"config/copytopic config/groupconfig config/internal/imageenv config/internal/passwords config/internaltopic config/mirrorconfig config/relayconfig config/remoteconfig config/ruleconfig",
+	"config/groupconfig config/internal/imageenv config/internal/passwords config/internaltopic config/mirrorconfig config/relayconfig config/remoteconfig config/ruleconfig config/targettopic",
 
 	"protocol/fault protocol/record",
 	"protocol",

@@ -164,9 +164,9 @@ func (v *Values) Allowed(appendMS int64, s *relayconfig.Settings) error {
 	return nil
 }
 
-// Copied reports whether a forwarded record keeps the original's header with this name. It must not keep DedupID: if somebody
+// IsKept reports whether a forwarded record keeps the original's header with this name. It must not keep DedupID: if somebody
 // produced it to the relay topic again, it would be dropped as a duplicate.
-func Copied(name []byte) bool {
+func IsKept(name []byte) bool {
 	switch string(name) {
 	case Action, DelayMS, AtMS, DedupID, Source, Check, Error, Target:
 		return false

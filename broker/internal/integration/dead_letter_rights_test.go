@@ -16,7 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
-func TestCopiesInDeadLettersNeedRead(t *testing.T) {
+func TestContentInDeadLettersNeedsRead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := simulator.Start(t, simulator.User("alice", "secret"), simulator.User("bob", "secret"), simulator.Topic("jobs", 1),
@@ -47,7 +47,7 @@ func TestCopiesInDeadLettersNeedRead(t *testing.T) {
 			user, group, name, value string
 			want                     error
 		}{
-			{"alice", "workers", groupconfig.DeadLetterTopic, "dlq.a", nil}, // these letters have no copy
+			{"alice", "workers", groupconfig.DeadLetterTopic, "dlq.a", nil}, // these letters have no content
 			{"alice", "workers", groupconfig.CopyRecord, "true", denied},
 			{"bob", "workers", groupconfig.CopyRecord, "true", nil},
 			{"alice", "workers", groupconfig.DeadLetterTopic, "dlq.b", denied},

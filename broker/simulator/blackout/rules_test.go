@@ -21,7 +21,7 @@ const (
 	falseReport         rule = "certain report without loss"
 	partNotReported     rule = "broken transaction not reported"
 	transactionNotWhole rule = "transaction not whole"
-	relayCopies         rule = "relay copy missing or twice"
+	forwardedOnce       rule = "forwarded record missing or twice"
 	deadLetterMissing   rule = "dead letter missing"
 	needlessGap         rule = "needless gap or loss"
 	replicasDiffer      rule = "replicas differ"
@@ -97,7 +97,7 @@ func check(h *history, end *endState) []violation {
 	c.checkNeedlessGaps()
 	c.checkTransactions()
 	c.checkProducers()
-	c.checkCopies()
+	c.checkForwarded()
 	c.checkBatches()
 	c.checkDeletedKeys()
 	c.checkGroupOffsets()
@@ -209,14 +209,14 @@ func (c *checker) checkDuplicates() {
 			continue
 		}
 		r := record{e.Topic, e.content}
-		r.timestamp = 0 // a second copy may have another one
+		r.timestamp = 0 // a duplicate may have another one
 		before, isSecond := first[r]
 		switch {
 		case !isSecond:
 			first[r] = e.place
 		case e.Topic == targetTopic && c.end.ledWhileSetBack: // a limit in docs/reference/relay.md
 		case e.Topic == targetTopic:
-			c.fail(relayCopies, "%s is in %v and %v", e.value, before, e.place)
+			c.fail(forwardedOnce, "%s is in %v and %v", e.value, before, e.place)
 		default:
 			c.fail(recordTwice, "%s is in %v and %v", e.value, before, e.place)
 		}
@@ -320,18 +320,18 @@ func (c *checker) checkProducers() {
 	}
 }
 
-// checkCopies checks what the broker writes for the originals that have survived.
-func (c *checker) checkCopies() {
+// checkForwarded checks what the broker writes for the originals that have survived.
+func (c *checker) checkForwarded() {
 	has := map[sighting]bool{}
 	for _, e := range c.end.logs {
 		has[sighting{e.Topic, e.value}] = true
 	}
 	for _, e := range c.end.logs {
 		if e.Topic == relayTopic && !isMarker(e) && !has[sighting{targetTopic, e.value}] {
-			c.fail(relayCopies, "%s of %v has no copy", e.value, e.place)
+			c.fail(forwardedOnce, "%s of %v was not forwarded", e.value, e.place)
 		}
 		if e.Topic == idleTopic && !strings.HasPrefix(e.value, idleProducer) {
-			c.fail(relayCopies, "%v is a failed copy", e.place)
+			c.fail(forwardedOnce, "%v is a failed record", e.place)
 		}
 		if e.Topic == jobsTopic && e.key == poisonKey && !has[sighting{deadLetterTopic, e.value}] {
 			c.fail(deadLetterMissing, "%s of %v", e.value, e.place)

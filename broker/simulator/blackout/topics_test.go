@@ -41,7 +41,7 @@ var (
 	readTopics = append(slices.Clip(localReadTopics), tieredTopic)
 )
 
-// The relay needs a topic for failed copies. There are none, so the idle topic will do.
+// The relay needs a topic for failed records. There are none, so the idle topic will do.
 var topicSettings = map[string]map[string]string{
 	syncedTopic:      {"flush.messages": "1"},
 	otherSyncedTopic: {"flush.messages": "1"},

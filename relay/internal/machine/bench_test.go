@@ -20,7 +20,7 @@ func BenchmarkPassOn(b *testing.B) {
 			for b.Loop() {
 				w.append(w.batch(record.NewBuilder(), messages...))
 				w.pass(2)
-				w.topics["out"].copies = w.topics["out"].copies[:0]
+				w.topics["out"].forwarded = w.topics["out"].forwarded[:0]
 			}
 		})
 	}

@@ -36,7 +36,7 @@ func TestOldRecordsDoNotKeepTheLog(t *testing.T) {
 	w.want("late", "timer")
 	w.want("down", "a", "b")
 	w.want("also-down", "a", "b")
-	if got := w.topics["late"].copies[0].header("relay.source"); got != "in:7:0" {
+	if got := w.topics["late"].forwarded[0].header("relay.source"); got != "in:7:0" {
 		t.Errorf("the source is %s", got)
 	}
 }
@@ -139,7 +139,7 @@ func TestTimersLeaveLargeBatches(t *testing.T) {
 	w.pass(4000)
 	w.log.readBytes = 0
 	w.pass(500 * 5000)
-	if n := len(w.topics["out"].copies); n != 500 || w.log.readBytes > 500*2*moveBatchBytes {
+	if n := len(w.topics["out"].forwarded); n != 500 || w.log.readBytes > 500*2*moveBatchBytes {
 		t.Errorf("%d timers have read %d bytes", n, w.log.readBytes)
 	}
 }
@@ -157,7 +157,7 @@ func TestTimersThatAreDueTogetherShareARead(t *testing.T) {
 	w.pass(4000)
 	w.log.reads = 0
 	w.pass(50 * 5000)
-	if n := len(w.topics["out"].copies); n != 500 || w.log.reads > 100 {
+	if n := len(w.topics["out"].forwarded); n != 500 || w.log.reads > 100 {
 		t.Errorf("%d timers have caused %d reads, want about one for ten", n, w.log.reads)
 	}
 }
@@ -170,8 +170,8 @@ func TestRecordThatIsLargerThanASegmentStays(t *testing.T) {
 	w.traffic(60)
 	w.now += day
 	w.pass(cleanBackoffMS + 1000)
-	if copies := w.topics["out"].copies; copies[len(copies)-1].value != large.value || w.log.start == 0 {
-		t.Errorf("the last copy has %d bytes, and the log starts at %d", len(copies[len(copies)-1].value), w.log.start)
+	if forwarded := w.topics["out"].forwarded; forwarded[len(forwarded)-1].value != large.value || w.log.start == 0 {
+		t.Errorf("the last forwarded record has %d bytes, and the log starts at %d", len(forwarded[len(forwarded)-1].value), w.log.start)
 	}
 }
 

@@ -33,7 +33,7 @@ type Config struct {
 
 // Pressure says which limits all relay partitions of a broker have exceeded together.
 type Pressure struct {
-	// Pending means that pending records and the targets' queues use too much memory. A Machine with at least manyCopies records in
+	// Pending means that pending records and the targets' queues use too much memory. A Machine with at least manyQueued records in
 	// its queues then adds no new ones. That is rare, because the broker refuses new records long before this limit. But the queues
 	// can still grow in two ways:
 	//
@@ -46,8 +46,8 @@ type Pressure struct {
 	Cached bool
 }
 
-// manyCopies is the number of queued records that a partition may have under any pressure.
-const manyCopies = 1 << 14
+// manyQueued is the number of queued records that a partition may have under any pressure.
+const manyQueued = 1 << 14
 
 // Limits are sizes in bytes, and the resolution of timers. Tests lower them.
 type Limits struct {

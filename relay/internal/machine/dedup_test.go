@@ -35,8 +35,8 @@ func TestDuplicates(t *testing.T) {
 	w.settle()
 	w.want("out", "first", "kept", "timer", "next window")
 	w.want("failed", "empty invalid", "no setting invalid")
-	if got := w.topics["out"].copies[0].headers; !slices.Equal(got, []string{"relay.source=in:7:0"}) {
-		t.Errorf("the headers of a copy are %q", got)
+	if got := w.topics["out"].forwarded[0].headers; !slices.Equal(got, []string{"relay.source=in:7:0"}) {
+		t.Errorf("the headers of a forwarded record are %q", got)
 	}
 }
 
@@ -61,8 +61,8 @@ func TestUnroutedRecordUsesItsID(t *testing.T) {
 	w.produce(withID("first", "a"), withID("second", "a"))
 	w.settle()
 	w.want("failed", "first unrouted")
-	if id := w.topics["failed"].copies[0].header("relay.dedup.id"); id != "" {
-		t.Errorf("the failed copy has the id %q, so nobody can send it again", id)
+	if id := w.topics["failed"].forwarded[0].header("relay.dedup.id"); id != "" {
+		t.Errorf("the failed record has the id %q, so nobody can send it again", id)
 	}
 }
 
@@ -145,8 +145,8 @@ func TestIDsOutliveTheirRecords(t *testing.T) {
 		w.pass(1000)
 		w.load()
 	}
-	if copies, bytes := len(w.topics["out"].copies), w.log.bytes(); copies != ids || w.log.start < 8*ids || bytes > 150*ids {
-		t.Errorf("there are %d copies; the log starts at %d and keeps %d bytes", copies, w.log.start, bytes)
+	if forwarded, bytes := len(w.topics["out"].forwarded), w.log.bytes(); forwarded != ids || w.log.start < 8*ids || bytes > 150*ids {
+		t.Errorf("there are %d forwarded records; the log starts at %d and keeps %d bytes", forwarded, w.log.start, bytes)
 	}
 }
 

@@ -19,13 +19,13 @@ const noProducerID = -1
 
 // dispatcher sends the queues to their targets, one batch at a time for each.
 type dispatcher struct {
-	limits   Limits
-	state    *state.State
-	journal  *journal
-	payloads *payloads
-	router   *router
-	copier   *copier
-	repairer *repairer // acts on the findings of inspections
+	limits       Limits
+	state        *state.State
+	journal      *journal
+	payloads     *payloads
+	router       *router
+	batchBuilder *batchBuilder
+	repairer     *repairer // acts on the findings of inspections
 
 	leadership     func(protocol.TopicPartition) (Leadership, bool)
 	targetsChanged bool // the leaderships must be compared with those of the lanes
@@ -42,7 +42,7 @@ type dispatcher struct {
 	firstAttemptBytes, retryBytes int
 	failing                       map[*lane]bool // the lanes whose attempts have failed since their last success
 
-	copiesByKind [state.Kinds]int64 // the number of written records of each kind; reports show the kinds that are failures
+	writtenByKind [state.Kinds]int64 // the number of written records of each kind; reports show the kinds that are failures
 }
 
 // resumePaused makes the lanes runnable whose back-off is over.
@@ -74,7 +74,7 @@ func (d *dispatcher) activate() (activated bool) {
 func (d *dispatcher) laneOf(target protocol.TopicPartition) *lane {
 	l := d.lanes[target]
 	if l == nil {
-		l = &lane{target: target, next: state.Batch{ProducerID: noProducerID}, maxBytes: d.limits.Batch, maxCopies: maxBatchCopies}
+		l = &lane{target: target, next: state.Batch{ProducerID: noProducerID}, maxBytes: d.limits.Batch, maxRecords: maxBatchRecords}
 		d.lanes[target] = l
 	}
 	return l
@@ -91,19 +91,19 @@ func (d *dispatcher) clearFailure(l *lane) {
 	l.err = nil
 	l.failingSinceMS = 0
 	l.backoff = 0
-	l.failedOnStuckCopy = false
+	l.failedOnStuckRecord = false
 	delete(d.failing, l)
 }
 
 // backlog returns the number of queued records whose targets have not failed.
 func (d *dispatcher) backlog() int {
-	copies := d.state.Queues.CopyCount()
+	records := d.state.Queues.RecordCount()
 	for l := range d.failing {
 		if q := d.state.Queues.Get(l.target); q != nil {
-			copies -= len(q.Copies)
+			records -= len(q.Records)
 		}
 	}
-	return copies
+	return records
 }
 
 // wouldRefuse reports whether a topic is unknown, or is not likely to take a record of this size. A failing lane does not count if

@@ -147,8 +147,8 @@ func (d *dispatcher) inspectFirst(l *lane, nowMS int64, e *Effects) (maySend boo
 // decision.
 func (d *dispatcher) isReadyToSearch(l *lane, nowMS int64) bool {
 	unassigned := protocol.TopicPartition{Topic: l.target.Topic, Partition: state.Unassigned}
-	awaitsCopies := l.target != unassigned && d.state.Queues.Get(unassigned) != nil && d.router.partitions(l.target.Topic) > 0
-	return !awaitsCopies && !d.isCatchingUp(nowMS)
+	awaitsRecords := l.target != unassigned && d.state.Queues.Get(unassigned) != nil && d.router.partitions(l.target.Topic) > 0
+	return !awaitsRecords && !d.isCatchingUp(nowMS)
 }
 
 // isCatchingUp reports whether records from before a gap are still unread, or were due before this leadership and still wait.
@@ -163,7 +163,7 @@ func (d *dispatcher) isCatchingUp(nowMS int64) bool {
 }
 
 func (d *dispatcher) inspectionOf(l *lane) Inspection {
-	in := Inspection{Target: l.target, sourcePrefix: []byte(d.copier.sourcePrefix)}
+	in := Inspection{Target: l.target, sourcePrefix: []byte(d.batchBuilder.sourcePrefix)}
 	in.Leadership, in.IsKnown = d.leadership(l.target)
 	chain := d.state.Receipts.Get(l.target)
 	if chain != nil && chain.TopicID == in.Leadership.TopicID {
@@ -216,10 +216,10 @@ func (d *dispatcher) awaitsInspection(logStart, nowMS int64) bool {
 // addReceipt records that the open batch of a queue is in its target, from the offset base on.
 func (d *dispatcher) addReceipt(l *lane, q *state.Queue, base, nowMS int64) {
 	d.written = d.written[:0]
-	for i, c := range q.Copies[:q.Open.Count] {
-		w := state.Written{Offset: base + int64(i), Location: c.Location, Size: c.Size}
-		if c.Kind() != state.Routed {
-			w.Label = d.state.Queues.LabelOf(c)
+	for i, rec := range q.Records[:q.Open.Count] {
+		w := state.Written{Offset: base + int64(i), Location: rec.Location, Size: rec.Size}
+		if rec.Kind() != state.Routed {
+			w.Label = d.state.Queues.LabelOf(rec)
 		}
 		d.written = append(d.written, w)
 	}

@@ -50,7 +50,7 @@ func (d *dispatcher) openBatches(nowMS int64, e *Effects) error {
 			l.awaitedHighWatermark = d.journal.endOffset
 		}
 	}
-	return d.copier.build(toBuild, nowMS)
+	return d.batchBuilder.build(toBuild, nowMS)
 }
 
 // prepareRunnable divides the room for batches among the runnable lanes, and returns those that have got a batch.
@@ -112,15 +112,15 @@ func (d *dispatcher) prepare(l *lane, maxBytes int, nowMS int64, e *Effects) (*s
 		}
 	}
 	wasRejected := l.rejectedCount > 0 // and redirect has found no other queue for the first record
-	copiesAreAtFault := l.rejectReason == TooLarge || l.rejectReason == Refused
+	recordsAreAtFault := l.rejectReason == TooLarge || l.rejectReason == Refused
 	partitions := d.router.partitions(l.target.Topic) // 0 if this broker does not know the topic
 	switch {
-	case q == nil || len(q.Copies) == 0:
+	case q == nil || len(q.Records) == 0:
 		l.active = false
 		l.rejectedCount = 0
 		l.stuck = nil // forgets which records the target has refused
 		d.clearFailure(l)
-	case wasRejected && copiesAreAtFault: // move them to the end of the queue, so that they do not hold up the others
+	case wasRejected && recordsAreAtFault: // move them to the end of the queue, so that they do not hold up the others
 		return nil, d.requeueRefused(l, q, nowMS, e)
 	case wasRejected: // the last Send has found that the target does not exist, so try again later
 		l.rejectedCount = 0
@@ -129,7 +129,7 @@ func (d *dispatcher) prepare(l *lane, maxBytes int, nowMS int64, e *Effects) (*s
 		d.pause(l, errNoCheckTopic, nowMS)
 	case l.target.Partition == state.Unassigned || l.target.Partition >= partitions:
 		// This broker's metadata lacks the target, but may be out of date. A Send without a batch asks whether the target exists.
-		l.queueLenAtSend = len(q.Copies) // the records to which the result applies
+		l.queueLenAtSend = len(q.Records) // the records to which the result applies
 		e.Sends = append(e.Sends, Send{Target: l.target})
 	case q.Open.Count > 0: // the open batch must be sent again
 		d.addToCommitting(l, q, nowMS)
@@ -149,7 +149,7 @@ var errNoCheckTopic = errors.New("half messages wait for their checks, but " + r
 // openNewBatch opens a batch of at most maxBytes. If the dispatcher has no producer id yet, openNewBatch asks the caller for one
 // instead, and returns false. It does the same if the lane has reached the last producer epoch; each batch that is given up costs one.
 func (d *dispatcher) openNewBatch(l *lane, q *state.Queue, maxBytes int, nowMS int64, e *Effects) bool {
-	count := l.batchSize(q.Copies, maxBytes, d.copier.overhead())
+	count := l.batchSize(q.Records, maxBytes, d.batchBuilder.overhead())
 	b, hasEpoch := l.takeSequence(d.producerID, count) // harmless without an id: the sequence starts over with each new id
 	if !hasEpoch {
 		d.producerID = noProducerID // discard the exhausted id
@@ -171,8 +171,8 @@ func (d *dispatcher) addToCommitting(l *lane, q *state.Queue, nowMS int64) {
 	l.built = builtBatch{}
 	l.builtMS = nowMS
 	l.batchBytes = 0
-	for _, c := range q.Copies[:q.Open.Count] {
-		l.batchBytes += int(c.Size) + d.copier.overhead()
+	for _, rec := range q.Records[:q.Open.Count] {
+		l.batchBytes += int(rec.Size) + d.batchBuilder.overhead()
 	}
 	*l.bytesUnderWay += l.batchBytes
 	d.committing = append(d.committing, l)

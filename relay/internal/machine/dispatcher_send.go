@@ -46,10 +46,10 @@ func (l *lane) uncountBatch() {
 // addSend asks the caller to send the built batch of a lane.
 func (d *dispatcher) addSend(l *lane, e *Effects) {
 	q := d.state.Queues.Get(l.target)
-	l.queueLenAtSend = len(q.Copies)
+	l.queueLenAtSend = len(q.Records)
 	// If a Routed record is too large, it goes to the failed topic. A record of another kind has nowhere else to go, so it is
 	// allowed to exceed the target's size limit if it is alone in its batch.
-	ignoreSizeLimit := q.Open.Count == 1 && q.Copies[0].Kind() != state.Routed
+	ignoreSizeLimit := q.Open.Count == 1 && q.Records[0].Kind() != state.Routed
 	// Lanes with the same records share one built batch and one Send. Only one of these lanes has the batch and adds the Send.
 	// Its built.also lists the other targets, each with its own sequence number.
 	if l.built.batch != nil {
@@ -103,9 +103,9 @@ func (d *dispatcher) handleFailure(l *lane, q *state.Queue, r Result, batchBytes
 		l.rejectReason = r.Outcome
 		d.runnable = append(d.runnable, l)
 	default: // TooLarge or Refused: some of the records are at fault
-		copyCount := q.Open.Count
+		recordCount := q.Open.Count
 		d.giveUpBatch(l, q)
-		l.handleRefusal(r, copyCount, batchBytes) // sets l.rejectedCount, or makes the next batch smaller to find those records
+		l.handleRefusal(r, recordCount, batchBytes) // sets l.rejectedCount, or makes the next batch smaller to find those records
 		d.runnable = append(d.runnable, l)
 	}
 }
@@ -120,9 +120,9 @@ func (d *dispatcher) giveUpBatch(l *lane, q *state.Queue) {
 
 // finishBatch removes a written batch from its queue. If the batch has checks, the wait for their decisions begins now.
 func (d *dispatcher) finishBatch(l *lane, q *state.Queue, nowMS int64) {
-	for _, c := range q.Copies[:q.Open.Count] {
-		d.copiesByKind[c.Kind()]++
-		delete(l.stuck, c) // l.stuck has the records that failed earlier, and had no other queue to go to
+	for _, rec := range q.Records[:q.Open.Count] {
+		d.writtenByKind[rec.Kind()]++
+		delete(l.stuck, rec) // l.stuck has the records that failed earlier, and had no other queue to go to
 	}
 	d.state.Queues.Pop(q, q.Open.Count)
 	for _, c := range l.built.checks {

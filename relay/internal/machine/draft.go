@@ -19,10 +19,10 @@ type draft struct {
 	merged  []draft // drafts with the same records for other targets
 }
 
-func (d *draft) copies() []state.Copy { return d.queue.Copies[:d.queue.Open.Count] }
+func (d *draft) records() []state.Queued { return d.queue.Records[:d.queue.Open.Count] }
 
 // next returns the first record that is not in the builder yet.
-func (d *draft) next() state.Copy { return d.queue.Copies[d.builder.Count()] }
+func (d *draft) next() state.Queued { return d.queue.Records[d.builder.Count()] }
 
 // drafts is a heap, ordered by the offset of the next original in the relay's log.
 type drafts []draft
@@ -33,7 +33,7 @@ type drafts []draft
 func (h *drafts) distinct() drafts {
 	// A slice cannot be a map key. So a draftKey finds the candidate, and slices.Equal confirms it.
 	type draftKey struct {
-		first, last          state.Copy
+		first, last          state.Queued
 		count                int
 		awaitedHighWatermark int64
 		retry                bool // the lane's last attempt has failed
@@ -41,15 +41,15 @@ func (h *drafts) distinct() drafts {
 	result := (*h)[:0]
 	seen := map[draftKey]int{} // indexes into result
 	for _, d := range *h {
-		copies := d.copies()
+		records := d.records()
 		key := draftKey{
-			first:                copies[0],
-			last:                 copies[len(copies)-1],
-			count:                len(copies),
+			first:                records[0],
+			last:                 records[len(records)-1],
+			count:                len(records),
 			awaitedHighWatermark: d.lane.awaitedHighWatermark,
 			retry:                d.lane.err != nil,
 		}
-		if i, ok := seen[key]; ok && slices.Equal(result[i].copies(), copies) {
+		if i, ok := seen[key]; ok && slices.Equal(result[i].records(), records) {
 			result[i].merged = append(result[i].merged, d)
 			continue
 		}

@@ -42,7 +42,7 @@ func (h *history) batchAt(offset int64) (record.Batch, error) {
 }
 
 // receipt returns the forwarded records on a receipt, and the link to the previous one.
-func (h *history) receipt(chain *state.Chain, link state.Link) (copies []state.Written, previous state.Link, err error) {
+func (h *history) receipt(chain *state.Chain, link state.Link) (written []state.Written, previous state.Link, err error) {
 	b, err := h.batchAt(link.Step)
 	if err != nil {
 		return nil, previous, err
@@ -54,11 +54,11 @@ func (h *history) receipt(chain *state.Chain, link state.Link) (copies []state.W
 	if err != nil {
 		return nil, previous, err
 	}
-	copies, previous, err = chain.ReceiptIn(c.receipts)
+	written, previous, err = chain.ReceiptIn(c.receipts)
 	if err == nil && previous.End > 0 && previous.Step >= link.Step { // the chain would never end
 		err = state.ErrMalformed
 	}
-	return copies, previous, err
+	return written, previous, err
 }
 
 // sourceOf returns the offset at which the producer has appended the record whose payload is at location.

@@ -43,13 +43,13 @@ type Finding struct {
 	// EpochEnd is the offset at which Inspection.Epoch ends.
 	EpochEnd int64
 
-	offsets  map[copyID]int64 // where the target has the forwarded records of this relay partition
-	readTo   int64            // the end of the last batch that was read, or 0
-	hasHoles bool             // compaction has removed some of the records
+	offsets  map[forwardedID]int64 // where the target has the forwarded records of this relay partition
+	readTo   int64                 // the end of the last batch that was read, or 0
+	hasHoles bool                  // compaction has removed some of the records
 }
 
-// copyID identifies a forwarded record in a target.
-type copyID struct {
+// forwardedID identifies a forwarded record in a target.
+type forwardedID struct {
 	source int64
 	state.Label
 }
@@ -60,7 +60,7 @@ func (f *Finding) Read(b record.Batch) {
 		f.hasHoles = true
 	}
 	f.readTo = record.EntryEnd(b)
-	if mayBeCopies := b.Magic() == 2 && b.HasProducerID() && !b.IsTransactional() && !b.IsControl(); !mayBeCopies {
+	if mayBeForwarded := b.Magic() == 2 && b.HasProducerID() && !b.IsTransactional() && !b.IsControl(); !mayBeForwarded {
 		return
 	}
 	if int64(b.Count()) < f.readTo-b.BaseOffset() {
@@ -70,26 +70,26 @@ func (f *Finding) Read(b record.Batch) {
 		if err != nil { // no consumer can read these records either
 			return
 		}
-		id, isCopy := f.idOf(r)
-		if !isCopy { // a batch has only the records of one writer
+		id, isForwarded := f.idOf(r)
+		if !isForwarded { // a batch has only the records of one writer
 			return
 		}
 		if f.offsets == nil {
-			f.offsets = map[copyID]int64{}
+			f.offsets = map[forwardedID]int64{}
 		}
 		f.offsets[id] = b.BaseOffset() + int64(r.OffsetDelta)
 	}
 }
 
-// idOf reads the headers that copier.add has written.
-func (f *Finding) idOf(r record.Record) (id copyID, isCopy bool) {
+// idOf reads the headers that batchBuilder.add has written.
+func (f *Finding) idOf(r record.Record) (id forwardedID, isForwarded bool) {
 	for h := range r.Headers() {
 		switch string(h.Key) {
 		case header.Source:
 			offset, isOwn := bytes.CutPrefix(h.Value, f.sourcePrefix)
 			source, err := strconv.ParseInt(string(offset), 10, 64)
 			id.source = source
-			isCopy = isOwn && err == nil
+			isForwarded = isOwn && err == nil
 		case header.Check:
 			id.Kind = state.Check
 			id.Check, _ = strconv.Atoi(string(h.Value)) // 0 matches no check
@@ -99,7 +99,7 @@ func (f *Finding) idOf(r record.Record) (id copyID, isCopy bool) {
 			id.AtFault = string(h.Value)
 		}
 	}
-	return id, isCopy
+	return id, isForwarded
 }
 
 // Repair tells the caller what an inspection has changed.

@@ -42,12 +42,12 @@ type lane struct {
 
 	// A refused record is stuck if it cannot go to that topic, for example because that is the topic that has refused it. It stays
 	// in its queue, and other records overtake it.
-	stuck             map[state.Copy]bool
-	failedOnStuckCopy bool  // the last attempt has failed only because of a stuck record
-	stuckSize         int32 // the size of that record
+	stuck               map[state.Queued]bool
+	failedOnStuckRecord bool  // the last attempt has failed only because of a stuck record
+	stuckSize           int32 // the size of that record
 
-	maxBytes, maxCopies int // the current limits of a batch; they shrink after a refusal
-	batchesSinceResize  int // the batches that were written since maxBytes changed
+	maxBytes, maxRecords int // the current limits of a batch; they shrink after a refusal
+	batchesSinceResize   int // the batches that were written since maxBytes changed
 
 	err            error
 	failingSinceMS int64
@@ -67,7 +67,7 @@ func (l *lane) takeSequence(producerID int64, count int) (b state.Batch, ok bool
 	b = l.next
 	b.Count = count
 	l.next.Sequence += int32(count)
-	if l.next.Sequence > math.MaxInt32-2*maxBatchCopies { // begin a new epoch well before the sequence number overflows
+	if l.next.Sequence > math.MaxInt32-2*maxBatchRecords { // begin a new epoch well before the sequence number overflows
 		l.restart()
 	}
 	return b, true
@@ -82,11 +82,11 @@ func (l *lane) restart() {
 }
 
 // blameTarget notes that the last failure concerns the whole target, and not just particular records.
-func (l *lane) blameTarget() { l.failedOnStuckCopy = false }
+func (l *lane) blameTarget() { l.failedOnStuckRecord = false }
 
 // wouldAccept guesses whether the target of a failing lane would accept a new record of the given size.
 func (l *lane) wouldAccept(size int32) bool {
-	if !l.failedOnStuckCopy {
+	if !l.failedOnStuckRecord {
 		return false // the failure concerns the whole target
 	}
 	// If the target has objected to the stuck record's contents, another record is probably fine. If it has objected to the

@@ -8,9 +8,9 @@ import (
 // grow again afterwards.
 
 const (
-	// maxBatchCopies limits the records in a batch. The result of a batch changes the stored state of each of its records, and
+	// maxBatchRecords limits the records in a batch. The result of a batch changes the stored state of each of its records, and
 	// these changes must fit into one control record.
-	maxBatchCopies = 4096
+	maxBatchRecords = 4096
 	// regrowAfter is the number of written batches after which a lane tries larger ones again. The
 	// target's limit may have been raised.
 	regrowAfter = 100
@@ -18,11 +18,11 @@ const (
 
 // batchSize returns how many of the first records go into a new batch of at most maxBytes. A batch has at least one record, and
 // never mixes stuck records, which the target has refused before, with others. overhead is added to the size of each record.
-func (l *lane) batchSize(copies []state.Copy, maxBytes, overhead int) (count int) {
+func (l *lane) batchSize(records []state.Queued, maxBytes, overhead int) (count int) {
 	size := 0
-	for _, c := range copies[:min(len(copies), l.maxCopies)] {
-		size += int(c.Size) + overhead
-		if count > 0 && (size > min(maxBytes, l.maxBytes) || l.stuck[c] != l.stuck[copies[0]]) {
+	for _, rec := range records[:min(len(records), l.maxRecords)] {
+		size += int(rec.Size) + overhead
+		if count > 0 && (size > min(maxBytes, l.maxBytes) || l.stuck[rec] != l.stuck[records[0]]) {
 			break
 		}
 		count++
@@ -38,15 +38,15 @@ func (l *lane) handleRefusal(r Result, count, bytes int) {
 	l.rejectedCount = countLeadingFaults(r.Invalid, count)
 	switch {
 	case l.rejectedCount > 0:
-		l.maxCopies = min(2*l.maxCopies, maxBatchCopies)
+		l.maxRecords = min(2*l.maxRecords, maxBatchRecords)
 	case r.Outcome == TooLarge:
 		l.maxBytes = max(bytes/2, 1)
 		l.batchesSinceResize = 0
-		l.maxCopies = count / 2
+		l.maxRecords = count / 2
 	case len(r.Invalid) > 0 && r.Invalid[0] > 0 && int(r.Invalid[0]) < count:
-		l.maxCopies = int(r.Invalid[0]) // the next batch ends before the first record at fault
+		l.maxRecords = int(r.Invalid[0]) // the next batch ends before the first record at fault
 	default: // the target has not said which record is at fault, so bisect
-		l.maxCopies = count / 2
+		l.maxRecords = count / 2
 	}
 }
 
@@ -65,7 +65,7 @@ func countLeadingFaults(faultIndexes []int32, batchCount int) int {
 
 // grow allows larger batches again after a success. maxBytes is the upper limit.
 func (l *lane) grow(maxBytes int) {
-	l.maxCopies = min(2*l.maxCopies, maxBatchCopies)
+	l.maxRecords = min(2*l.maxRecords, maxBatchRecords)
 	l.batchesSinceResize++
 	if l.batchesSinceResize >= regrowAfter {
 		l.maxBytes = min(2*l.maxBytes, maxBytes)

@@ -121,7 +121,7 @@ func (l *loaded) doubtLostSteps(ctx context.Context, scan *scanner) error {
 	if _, next, ok := s.Records.Next(); ok {
 		earliestMS = next.Due
 	}
-	if undecided, _ := s.Records.Undecided(); undecided > 0 || s.Queues.CopyCount() > 0 {
+	if undecided, _ := s.Records.Undecided(); undecided > 0 || s.Queues.RecordCount() > 0 {
 		earliestMS = l.lastStepMS
 	}
 	err := scan.each(ctx, s.Position, doubt.GapEnd, func(b record.Batch) error {
@@ -204,17 +204,17 @@ func (l *loaded) dropDeleted(isGone func(location int64) bool) {
 			l.lostCount++
 		}
 	}
-	deleted := func(c state.Copy) bool { return isGone(c.Location) }
+	deleted := func(rec state.Queued) bool { return isGone(rec.Location) }
 	for _, q := range slices.Collect(s.Queues.All()) {
-		if !slices.ContainsFunc(q.Copies, deleted) {
+		if !slices.ContainsFunc(q.Records, deleted) {
 			continue
 		}
-		kept := slices.DeleteFunc(slices.Clone(q.Copies), deleted)
-		l.lostCount += len(q.Copies) - len(kept)
+		kept := slices.DeleteFunc(slices.Clone(q.Records), deleted)
+		l.lostCount += len(q.Records) - len(kept)
 		// A queue can only be shortened at its front. So empty it, and push the kept records again.
-		s.Queues.Pop(q, len(q.Copies))
-		for _, c := range kept {
-			s.Queues.Push(q.Target, c)
+		s.Queues.Pop(q, len(q.Records))
+		for _, rec := range kept {
+			s.Queues.Push(q.Target, rec)
 		}
 	}
 	if l.lostCount > 0 {

@@ -51,7 +51,7 @@ func (w *world) fillSegments() {
 	}
 }
 
-func TestLostCopiesAreSentAgain(t *testing.T) {
+func TestLostRecordsAreSentAgain(t *testing.T) {
 	for name, gap := range map[string]int64{"with a gap": gapOffsets, "on Kafka": 0} {
 		for _, newLeader := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", new leader ", newLeader), func(t *testing.T) {
@@ -69,14 +69,14 @@ func TestLostCopiesAreSentAgain(t *testing.T) {
 				w.pass(1000)
 				w.want("out", "a", "b", "c", "d")
 				if w.resent != 5 || len(w.losses) > 0 {
-					t.Errorf("%d copies were sent again, and the losses are %v", w.resent, w.losses)
+					t.Errorf("%d forwarded records were sent again, and the losses are %v", w.resent, w.losses)
 				}
 			})
 		}
 	}
 }
 
-func TestLostChecksAndFailedCopiesAreSentAgain(t *testing.T) {
+func TestLostChecksAndFailedRecordsAreSentAgain(t *testing.T) {
 	w := newWorld(t, "route.gone=timer")
 	w.produce(half("half"), timer("timer", 10))
 	w.pass(10_000)
@@ -94,7 +94,7 @@ func TestGapThatIsCompactedAway(t *testing.T) {
 	w.passOn("a", "b", "c")
 	out := w.topics["out"]
 	out.elect(gapOffsets, from(2))
-	out.log(0).batches = nil // also the copies a and b have been superseded
+	out.log(0).batches = nil // also the records a and b have been superseded
 	w.pass(1000)
 	w.want("out", "a", "b", "c")
 }
@@ -114,7 +114,7 @@ func TestReceiptWithAnOldEpochIsNoLoss(t *testing.T) {
 	w.want("out", "a", "b", "c")
 }
 
-func TestNewTopicOfTheSameNameGetsNoOldCopies(t *testing.T) {
+func TestNewTopicOfTheSameNameGetsNoOldRecords(t *testing.T) {
 	w := newWorld(t)
 	w.passOn("a")
 	w.pass(1000)
@@ -248,7 +248,7 @@ func TestOnlyTheTargetThatIsDownWaitsForItsSearch(t *testing.T) {
 	w.want("other", "a", "b")
 }
 
-func TestCopyThatWasCompactedAwayDoesNotEndUpLast(t *testing.T) {
+func TestRecordThatWasCompactedAwayDoesNotEndUpLast(t *testing.T) {
 	w := newWorld(t)
 	w.limits.Batch = 1
 	w.load()
@@ -307,21 +307,21 @@ func TestLongKeepTimeDoesNotSwellCheckpoints(t *testing.T) {
 	if size > 1000 {
 		t.Errorf("the receipts take %d bytes of a checkpoint", size)
 	}
-	lastCopyMS := w.now - 1000
-	if location, _ := w.machine.state.Receipts.HeldFrom(lastCopyMS+dayMS-1, dayMS); location >= w.log.end {
+	lastForwardMS := w.now - 1000
+	if location, _ := w.machine.state.Receipts.HeldFrom(lastForwardMS+dayMS-1, dayMS); location >= w.log.end {
 		t.Error("the last original is not kept for the whole time")
 	}
 }
 
-func TestCopiesWithoutKeysAreSpreadAtAnyDistance(t *testing.T) {
-	const copiesEach = 1000
+func TestRecordsWithoutKeysAreSpreadAtAnyDistance(t *testing.T) {
+	const recordsEach = 1000
 	for _, partitions := range []int32{2, 3, 8, 12, 50} {
 		for distance := int64(1); distance <= 100; distance++ {
 			counts := make([]int, partitions)
-			for i := range copiesEach * int64(partitions) {
+			for i := range recordsEach * int64(partitions) {
 				counts[new(router).choose("out", partitions, &message{sourceOffset: i * distance}).Partition]++
 			}
-			if slices.Min(counts) < copiesEach*9/10 || slices.Max(counts) > copiesEach*11/10 {
+			if slices.Min(counts) < recordsEach*9/10 || slices.Max(counts) > recordsEach*11/10 {
 				t.Errorf("at a distance of %d offsets, the partitions get %v", distance, counts)
 			}
 		}
@@ -344,12 +344,12 @@ func TestRefusedSequenceShowsALossBeforeTheViewDoes(t *testing.T) {
 func TestLostStepsWhileMemoryIsShort(t *testing.T) {
 	w := newWorld(t)
 	w.limits.WorkBytes = 10_000
-	w.produce(slices.Repeat([]msg{plain("", "a")}, 2*manyCopies)...)
+	w.produce(slices.Repeat([]msg{plain("", "a")}, 2*manyQueued)...)
 	w.pressure.Pending = true
 	w.loseTail(w.log.end, gapOffsets)
 	w.pass(1000)
-	if got := len(w.topics["out"].copies); got != 2*manyCopies {
-		t.Errorf("the target has %d copies, want %d", got, 2*manyCopies)
+	if got := len(w.topics["out"].forwarded); got != 2*manyQueued {
+		t.Errorf("the target has %d forwarded records, want %d", got, 2*manyQueued)
 	}
 }
 
@@ -378,16 +378,16 @@ func TestOriginalsThatAreBeingDeletedAreNotQueued(t *testing.T) {
 	w.topics["out"].elect(gapOffsets, from(0))
 	w.pass(1000)
 	if w.resent > 0 || len(w.losses) != 1 {
-		t.Errorf("%d copies were sent again, and the losses are %v", w.resent, w.losses)
+		t.Errorf("%d forwarded records were sent again, and the losses are %v", w.resent, w.losses)
 	}
 }
 
-func TestRepairOfMoreLostCopiesThanAStepHolds(t *testing.T) {
-	const copies = 5000
+func TestRepairOfMoreLostRecordsThanAStepHolds(t *testing.T) {
+	const forwarded = 5000
 	w := newWorld(t)
 	w.limits.ChangeBytes = 256
 	w.load()
-	w.produce(slices.Repeat([]msg{plain("", "a")}, copies)...)
+	w.produce(slices.Repeat([]msg{plain("", "a")}, forwarded)...)
 	w.settle()
 	checkpoint := w.machine.journal.checkpointOffset
 	w.topics["out"].elect(gapOffsets, from(0))
@@ -399,8 +399,8 @@ func TestRepairOfMoreLostCopiesThanAStepHolds(t *testing.T) {
 	}
 	w.load()
 	w.pass(1000)
-	if got := len(w.topics["out"].copies); got != copies {
-		t.Errorf("the target has %d copies, want %d", got, copies)
+	if got := len(w.topics["out"].forwarded); got != forwarded {
+		t.Errorf("the target has %d forwarded records, want %d", got, forwarded)
 	}
 }
 

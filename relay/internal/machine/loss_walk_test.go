@@ -44,11 +44,11 @@ func (w *lossWalk) act() {
 			t.viewLag++
 		}),
 		randomwalk.Step(5, "update the view", w.catchUpView),
-		randomwalk.Step(1, "a target loses its tail", func() { w.loseCopies(walkTargets[w.Rand.IntN(len(walkTargets))]) }),
+		randomwalk.Step(1, "a target loses its tail", func() { w.loseForwarded(walkTargets[w.Rand.IntN(len(walkTargets))]) }),
 		randomwalk.Step(1, "the relay loses its tail", func() {
 			for _, name := range walkTargets {
 				if w.Rand.IntN(3) == 0 {
-					w.loseCopies(name)
+					w.loseForwarded(name)
 				}
 			}
 			w.loseSteps()
@@ -62,8 +62,8 @@ func (w *lossWalk) catchUpView() {
 	}
 }
 
-// loseCopies lets a target lose some of the batches that are younger than the time for which originals are kept.
-func (w *lossWalk) loseCopies(name string) {
+// loseForwarded lets a target lose some of the batches that are younger than the time for which originals are kept.
+func (w *lossWalk) loseForwarded(name string) {
 	t := w.topics[name]
 	sinceMS := w.now - w.Rand.Int64N(walkKeepMS)
 	t.elect([]int64{0, gapOffsets}[w.Rand.IntN(2)], func(b record.Batch) bool { return b.MaxTimestamp() > sinceMS && w.Rand.IntN(3) == 0 })
@@ -101,23 +101,23 @@ func (w *lossWalk) loseSteps() {
 
 func (w *lossWalk) check() {
 	if len(w.losses) > 0 || w.resent == 0 {
-		w.Errorf("%d copies were sent again, and the losses are %v", w.resent, w.losses)
+		w.Errorf("%d forwarded records were sent again, and the losses are %v", w.resent, w.losses)
 	}
 	isImmediate := map[int64]bool{}
 	for _, r := range w.sent {
 		w.decided[r.id] = w.decided[r.id] || r.verb != "" && r.verb != "half"
 		isImmediate[r.offset] = r.verb == "" && r.delayMS == 0
 	}
-	copies := map[int64][]string{}
+	forwarded := map[int64][]string{}
 	for _, name := range walkTargets {
 		last := map[int32]int64{}
-		for _, c := range w.topics[name].copies {
+		for _, c := range w.topics[name].forwarded {
 			source, _ := strconv.ParseInt(strings.TrimPrefix(c.header("relay.source"), "in:7:"), 10, 64)
 			what := strings.TrimSuffix(name+":"+c.header("relay.error")+c.header("relay.check"), ":")
-			if slices.Contains(copies[source], what) {
-				w.Errorf("offset %d has the copy %s twice", source, what)
+			if slices.Contains(forwarded[source], what) {
+				w.Errorf("offset %d has the forwarded record %s twice", source, what)
 			}
-			copies[source] = append(copies[source], what)
+			forwarded[source] = append(forwarded[source], what)
 			if what != name || !isImmediate[source] {
 				continue
 			}
@@ -135,8 +135,8 @@ func (w *lossWalk) check() {
 		if r.verb == "half" {
 			want = fmt.Sprint("checks:1 checks:2 checks:3 ", want)
 		}
-		if got := strings.Join(copies[r.offset], " "); got != want {
-			w.Errorf("%+v has the copies %q, want %q", r, got, want)
+		if got := strings.Join(forwarded[r.offset], " "); got != want {
+			w.Errorf("%+v has the forwarded records %q, want %q", r, got, want)
 		}
 	}
 }

@@ -81,7 +81,7 @@ func Load(ctx context.Context, cfg Config, nowMS int64) (*Machine, error) {
 		journal:        m.journal,
 		payloads:       m.payloads,
 		router:         m.router,
-		copier:         newCopier(cfg.Partition, &s.Queues, m.payloads),
+		batchBuilder:   newBatchBuilder(cfg.Partition, &s.Queues, m.payloads),
 		leadership:     cfg.Leadership,
 		loadedMS:       nowMS,
 		targetsChanged: true,

@@ -13,18 +13,18 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
-func TestCopy(t *testing.T) {
+func TestForward(t *testing.T) {
 	w := newWorld(t)
 	w.produce(plain("", "first"))
 	w.append(w.batch(record.NewBuilder().SetCodec(record.Zstd, record.DefaultLevel), plain("k", "v",
 		"trace=1", "relay.id=x", "relay.delay.ms=5", "relay.key=a.b", "relay.source=forged", "relay.error=forged", "relay.check=9", "relay.target=forged", "trace=2")))
 	w.pass(10)
-	got := w.topics["out"].copies[1]
+	got := w.topics["out"].forwarded[1]
 	if want := []string{"trace=1", "relay.id=x", "relay.key=a.b", "trace=2", "relay.source=in:7:1"}; !slices.Equal(got.headers, want) {
 		t.Errorf("the headers are %q, want %q", got.headers, want)
 	}
 	if got.key != "k" || got.value != "v" || got.timestamp != beginMS+6 || got.codec != record.Zstd {
-		t.Errorf("the copy is %+v", got)
+		t.Errorf("the forwarded record is %+v", got)
 	}
 }
 
@@ -51,7 +51,7 @@ func TestPartitions(t *testing.T) {
 	}
 	w.settle()
 	java, spread := kgo.StickyKeyPartitioner(nil).ForTopic("out"), map[int32]int{}
-	for _, c := range w.topics["out"].copies {
+	for _, c := range w.topics["out"].forwarded {
 		if c.value == "spread" {
 			spread[c.partition]++
 		} else if want := java.Partition(&kgo.Record{Key: []byte(c.key)}, 7); int(c.partition) != want {
@@ -59,7 +59,7 @@ func TestPartitions(t *testing.T) {
 		}
 	}
 	if len(spread) != 7 || spread[0] != 10 {
-		t.Errorf("the copies without a key are spread as %v", spread)
+		t.Errorf("the forwarded records without a key are spread as %v", spread)
 	}
 }
 
@@ -74,7 +74,7 @@ func TestTimers(t *testing.T) {
 	w.pass(1000)
 	w.want("new", "same-1", "same-2", "at", "late", "default")
 	for i, delay := range []int64{100, 100, 150, 200, 300} {
-		if got := w.topics["new"].copies[i].atMS - beginMS; got != delay+1 {
+		if got := w.topics["new"].forwarded[i].atMS - beginMS; got != delay+1 {
 			t.Errorf("timer %d came after %d ms, want %d", i, got, delay+1)
 		}
 	}
@@ -91,7 +91,7 @@ func TestTimersOfOneTickShareABatch(t *testing.T) {
 	}
 	w.want("out", "a", "b", "c")
 	for i, want := range []int64{110, 110, 120} {
-		if got := w.topics["out"].copies[i].atMS - beginMS; got != want {
+		if got := w.topics["out"].forwarded[i].atMS - beginMS; got != want {
 			t.Errorf("timer %d came after %d ms, want %d", i, got, want)
 		}
 	}
@@ -400,8 +400,8 @@ func TestBatchWaitsForItsStep(t *testing.T) {
 	}
 	w.now += 60_000
 	w.settle()
-	if c := w.topics["out"].copies; len(c) != 1 || c[0].timestamp != w.now {
-		t.Errorf("the copies are %+v, want one with the timestamp %d", c, w.now)
+	if c := w.topics["out"].forwarded; len(c) != 1 || c[0].timestamp != w.now {
+		t.Errorf("the forwarded records are %+v, want one with the timestamp %d", c, w.now)
 	}
 }
 
@@ -457,20 +457,20 @@ func TestFailedAppendSendsNothing(t *testing.T) {
 	w.want("out", "a")
 }
 
-func TestCopiesAreBoundedUnderPressure(t *testing.T) {
+func TestQueuesAreBoundedUnderPressure(t *testing.T) {
 	w := newWorld(t)
 	w.limits.WorkBytes, w.pressure.Pending, w.topics["failed"].down = 1000, true, true
 	w.load()
 	for range 4 {
-		w.produce(slices.Repeat([]msg{decision("commit", "a")}, manyCopies/2)...)
+		w.produce(slices.Repeat([]msg{decision("commit", "a")}, manyQueued/2)...)
 	}
 	w.pass(5000)
-	if c := w.machine.Counts(); c.Ready < manyCopies || c.Ready > manyCopies+20 {
-		t.Errorf("%d copies are queued, want about %d", c.Ready, manyCopies)
+	if c := w.machine.Counts(); c.Ready < manyQueued || c.Ready > manyQueued+20 {
+		t.Errorf("%d records are queued, want about %d", c.Ready, manyQueued)
 	}
 	w.topics["failed"].down = false
 	w.pass(5000)
-	w.want("failed", slices.Repeat([]string{"commit a unknown-id"}, 2*manyCopies)...)
+	w.want("failed", slices.Repeat([]string{"commit a unknown-id"}, 2*manyQueued)...)
 }
 
 func TestCacheIsBounded(t *testing.T) {

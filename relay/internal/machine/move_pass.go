@@ -21,9 +21,9 @@ type movePass struct {
 	slot        state.Slot // the next record
 	recordsDone bool
 	queues      []*state.Queue // the queues that remain to be visited
-	// nextCopy numbers the next record of queues[0]. The numbers count from the first record that the queue has ever had, because
-	// records may leave its front between two Steps. The index in Queue.Copies is nextCopy minus Queue.Popped.
-	nextCopy      int
+	// nextQueued numbers the next record of queues[0]. The numbers count from the first record that the queue has ever had, because
+	// records may leave its front between two Steps. The index in Queue.Records is nextQueued minus Queue.Popped.
+	nextQueued    int
 	newLocations  map[int64]int64 // the new location of each moved payload that several queued records share, by old location
 	foundTooLarge bool            // a payload does not fit into a control batch, so it cannot be moved
 }
@@ -39,7 +39,7 @@ func (c *cleaner) continuePass(nowMS int64) error {
 		return c.moveRecords(nowMS)
 	}
 	if len(c.pass.queues) > 0 {
-		return c.moveCopies(nowMS)
+		return c.moveQueued(nowMS)
 	}
 	if c.pass.foundTooLarge { // the segments cannot be freed
 		c.phase = idle
@@ -51,7 +51,7 @@ func (c *cleaner) continuePass(nowMS int64) error {
 
 // collect reads a payload and appends it to messages, the list of what is to be moved. It skips a payload that is outside the segments
 // to be freed, or too large to move. isCollected is then false.
-func (c *cleaner) collect(messages []message, payload state.Copy) (_ []message, isCollected bool, err error) {
+func (c *cleaner) collect(messages []message, payload state.Queued) (_ []message, isCollected bool, err error) {
 	if payload.Location >= c.newStartOffset {
 		return messages, false, nil
 	}
@@ -60,7 +60,7 @@ func (c *cleaner) collect(messages []message, payload state.Copy) (_ []message, 
 		return messages, false, nil
 	}
 	var m message
-	err = c.payloads.readCopy(payload, &m)
+	err = c.payloads.readOriginal(payload, &m)
 	m.detachForMove() // so that a small message does not keep its whole batch in memory
 	return append(messages, m), true, err
 }
@@ -84,7 +84,7 @@ func (c *cleaner) moveRecords(nowMS int64) (err error) {
 			p.recordsDone = false
 			break
 		}
-		payload := state.Copy{Location: r.Location, Size: r.Size} // the record is not queued, but collect reads both kinds alike
+		payload := state.Queued{Location: r.Location, Size: r.Size} // the record is not queued, but collect reads both kinds alike
 		var isCollected bool
 		messages, isCollected, err = c.collect(messages, payload)
 		if err != nil {
@@ -101,18 +101,18 @@ func (c *cleaner) moveRecords(nowMS int64) (err error) {
 	return c.journal.appendAgain(messages, nowMS, func(i int, location int64) { c.state.Records.Move(slots[i], location) })
 }
 
-// moveCopies is like moveRecords, for the records in the first remaining queue. A payload that several queued records share is
+// moveQueued is like moveRecords, for the records in the first remaining queue. A payload that several queued records share is
 // written only once. The further records just get its new location.
-func (c *cleaner) moveCopies(nowMS int64) (err error) {
+func (c *cleaner) moveQueued(nowMS int64) (err error) {
 	var messages []message
 	var indexes []int // for each message, the index of its record in the queue
 	p := c.pass
 	queues := &c.state.Queues
 	q := p.queues[0]
-	i := max(p.nextCopy-q.Popped, 0)
-	for budget := c.limits.WorkBytes; i < len(q.Copies) && budget > 0; i++ {
-		budget -= state.CopyBytes // a record that need not be moved costs something too, so that the scan is limited
-		if location, wasMoved := p.newLocations[q.Copies[i].Location]; wasMoved {
+	i := max(p.nextQueued-q.Popped, 0)
+	for budget := c.limits.WorkBytes; i < len(q.Records) && budget > 0; i++ {
+		budget -= state.QueuedBytes // a record that need not be moved costs something too, so that the scan is limited
+		if location, wasMoved := p.newLocations[q.Records[i].Location]; wasMoved {
 			queues.Move(q, i, location)
 			// Save the changes of the state before they get too large for one record of the log.
 			if err := c.journal.saveIfFull(nowMS); err != nil {
@@ -121,19 +121,19 @@ func (c *cleaner) moveCopies(nowMS int64) (err error) {
 			continue
 		}
 		var isCollected bool
-		messages, isCollected, err = c.collect(messages, q.Copies[i])
+		messages, isCollected, err = c.collect(messages, q.Records[i])
 		if err != nil {
 			return err
 		}
 		if isCollected {
 			indexes = append(indexes, i)
-			budget -= int(q.Copies[i].Size) + budgetPerMove
+			budget -= int(q.Records[i].Size) + budgetPerMove
 		}
 	}
-	p.nextCopy = q.Popped + i
-	if i >= len(q.Copies) {
+	p.nextQueued = q.Popped + i
+	if i >= len(q.Records) {
 		p.queues = p.queues[1:]
-		p.nextCopy = 0
+		p.nextQueued = 0
 	}
 	return c.journal.appendAgain(messages, nowMS, func(messageIndex int, location int64) {
 		if old := messages[messageIndex].location; queues.Shared(old) {

@@ -41,13 +41,13 @@ func (p *payloads) read(location int64, m *message) error {
 	return err
 }
 
-// readCopy reads the original of a queued record into m. It tolerates a damaged batch for the kind Invalid, because the damage
+// readOriginal reads the original of a queued record into m. It tolerates a damaged batch for the kind Invalid, because the damage
 // can be the very reason why the relay has rejected the record.
-func (p *payloads) readCopy(c state.Copy, m *message) error {
-	if c.Kind() == state.Invalid {
-		return p.readEvenIfDamaged(c.Location, m)
+func (p *payloads) readOriginal(rec state.Queued, m *message) error {
+	if rec.Kind() == state.Invalid {
+		return p.readEvenIfDamaged(rec.Location, m)
 	}
-	return p.read(c.Location, m)
+	return p.read(rec.Location, m)
 }
 
 // readEvenIfDamaged is like read, but accepts a damaged batch.

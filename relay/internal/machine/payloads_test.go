@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Timers that fire in another order than that of the log each read a batch. Their copies must not read it again.
+// Timers that fire in another order than that of the log each read a batch. Forwarding them must not read it again.
 func TestScatteredTimersAreReadOnce(t *testing.T) {
 	const batches, each = 2000, 14
 	w := newWorld(t)
@@ -26,7 +26,7 @@ func TestScatteredTimersAreReadOnce(t *testing.T) {
 	w.pass(1500)
 	w.now, w.log.readBytes = w.now+2000, 0 // all first records are overdue
 	w.settle()
-	if got := len(w.topics["out"].copies); got != batches {
+	if got := len(w.topics["out"].forwarded); got != batches {
 		t.Errorf("%d timers have fired, want %d", got, batches)
 	}
 	if most := int64(batches * each * len(value) * 12 / 10); w.log.readBytes > most {
@@ -58,7 +58,7 @@ func TestTimersReadLittle(t *testing.T) {
 			w.pass(1500)
 			w.now, w.log.reads, w.log.readBytes = w.now+int64(c.jumpMS), 0, 0
 			w.pass(5000)
-			if got := len(w.topics["out"].copies); got != batches*each {
+			if got := len(w.topics["out"].forwarded); got != batches*each {
 				t.Errorf("%d timers have fired, want %d", got, batches*each)
 			}
 			if w.log.reads > c.reads || w.log.readBytes > int64(c.bytes) {

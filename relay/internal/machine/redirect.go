@@ -24,10 +24,10 @@ import (
 func (d *dispatcher) redirect(l *lane, q *state.Queue, nowMS int64) (done bool, err error) {
 	var m message
 	budget := d.limits.WorkBytes
-	for len(q.Copies) > 0 {
-		c := q.Copies[0]
-		topic := d.router.topicFor(c, l.target.Topic)
-		failureKind, goesToFailedTopic := l.failureOf(c)
+	for len(q.Records) > 0 {
+		rec := q.Records[0]
+		topic := d.router.topicFor(rec, l.target.Topic)
+		failureKind, goesToFailedTopic := l.failureOf(rec)
 		changesTopic := topic != l.target.Topic
 		if !goesToFailedTopic && !changesTopic && !d.needsOtherPartition(l) {
 			break
@@ -35,8 +35,8 @@ func (d *dispatcher) redirect(l *lane, q *state.Queue, nowMS int64) (done bool, 
 		if budget <= 0 {
 			return false, nil
 		}
-		budget -= d.router.cost(c.Size)
-		if err := d.payloads.readCopy(c, &m); err != nil {
+		budget -= d.router.cost(rec.Size)
+		if err := d.payloads.readOriginal(rec, &m); err != nil {
 			return false, err
 		}
 		d.state.Queues.Pop(q, 1)
@@ -44,11 +44,11 @@ func (d *dispatcher) redirect(l *lane, q *state.Queue, nowMS int64) (done bool, 
 		case goesToFailedTopic:
 			d.router.fail(&m, failureKind, topic) // queues a failed record, which names topic as the target at fault
 		case changesTopic:
-			d.router.push(topic, &m, c)
+			d.router.push(topic, &m, rec)
 		default:
 			// c only changes its partition. Bypass router.push, which would put c back into the placeholder queue while that exists.
 			target := d.router.choose(topic, d.router.partitions(topic), &m)
-			d.state.Queues.Push(target, c)
+			d.state.Queues.Push(target, rec)
 		}
 		if err := d.journal.saveIfFull(nowMS); err != nil {
 			return false, err
@@ -74,7 +74,7 @@ func (d *dispatcher) needsOtherPartition(l *lane) bool {
 var failureKinds = map[Outcome]state.Kind{TooLarge: state.TooLarge, Refused: state.Refused, NoTopic: state.NoTarget}
 
 // failureOf reports whether the lane's first record goes to the failed topic, and which kind it gets there.
-func (l *lane) failureOf(first state.Copy) (kind state.Kind, goesToFailedTopic bool) {
+func (l *lane) failureOf(first state.Queued) (kind state.Kind, goesToFailedTopic bool) {
 	if l.rejectedCount > 0 && first.Kind() == state.Routed {
 		kind, goesToFailedTopic = failureKinds[l.rejectReason]
 	}
@@ -85,9 +85,9 @@ func (l *lane) failureOf(first state.Copy) (kind state.Kind, goesToFailedTopic b
 // stuck and rotates them to the end of the queue. The lane goes on at once, unless a stuck record has failed again or only stuck
 // records are left. In those cases it pauses, so that it does not retry in a busy loop.
 func (d *dispatcher) requeueRefused(l *lane, q *state.Queue, nowMS int64, e *Effects) error {
-	wasStuck := l.stuck[q.Copies[0]]
-	l.markRejectedAsStuck(q.Copies)
-	firstNotStuck := slices.IndexFunc(q.Copies, func(c state.Copy) bool { return !l.stuck[c] })
+	wasStuck := l.stuck[q.Records[0]]
+	l.markRejectedAsStuck(q.Records)
+	firstNotStuck := slices.IndexFunc(q.Records, func(rec state.Queued) bool { return !l.stuck[rec] })
 	allStuck := firstNotStuck < 0
 	if wasStuck || allStuck {
 		d.pause(l, l.err, nowMS)
@@ -98,34 +98,34 @@ func (d *dispatcher) requeueRefused(l *lane, q *state.Queue, nowMS int64, e *Eff
 	switch {
 	case !allStuck:
 		return d.rotate(q, firstNotStuck, nowMS)
-	case len(q.Copies) > 1:
+	case len(q.Records) > 1:
 		return d.rotate(q, 1, nowMS) // the next attempt begins with another record
 	}
 	return nil
 }
 
-// markRejectedAsStuck marks the rejected checks and failed records as stuck, and ends the rejection. The parameter copies is
+// markRejectedAsStuck marks the rejected checks and failed records as stuck, and ends the rejection. The parameter records is
 // the lane's queue.
-func (l *lane) markRejectedAsStuck(copies []state.Copy) {
-	if l.stuck == nil || len(l.stuck) > 2*len(copies) { // start afresh if most entries are for records that have left the queue
-		l.stuck = map[state.Copy]bool{}
+func (l *lane) markRejectedAsStuck(records []state.Queued) {
+	if l.stuck == nil || len(l.stuck) > 2*len(records) { // start afresh if most entries are for records that have left the queue
+		l.stuck = map[state.Queued]bool{}
 	}
-	for _, c := range copies[:min(l.rejectedCount, len(copies))] {
-		if c.Kind() != state.Routed {
-			l.stuck[c] = true
+	for _, rec := range records[:min(l.rejectedCount, len(records))] {
+		if rec.Kind() != state.Routed {
+			l.stuck[rec] = true
 		}
 	}
 	l.rejectedCount = 0
 	// The lane has failed because of the first record, so the target may still take others. l.wouldAccept uses these two fields to
 	// guess.
-	l.failedOnStuckCopy = true
-	l.stuckSize = copies[0].Size
+	l.failedOnStuckRecord = true
+	l.stuckSize = records[0].Size
 }
 
 // rotate moves the first count records of a queue to its end.
 func (d *dispatcher) rotate(q *state.Queue, count int, nowMS int64) error {
 	for range count {
-		d.state.Queues.Append(q, q.Copies[0])
+		d.state.Queues.Append(q, q.Records[0])
 		d.state.Queues.Pop(q, 1)
 		if err := d.journal.saveIfFull(nowMS); err != nil {
 			return err

@@ -24,12 +24,12 @@ func TestRefusedFailureHoldsUpNoOthers(t *testing.T) {
 			w.pass(10_000)
 			w.want("failed", "a unrouted", "b unrouted", "c unrouted", "d expired")
 			if b := w.machine.Blocked(); len(b) != 1 || b[0].Copies != 2 || w.now-b[0].SinceMS < 9000 {
-				t.Errorf("the blocked queues are %+v, want two copies since the load", b)
+				t.Errorf("the blocked queues are %+v, want two records since the load", b)
 			}
 			c.failed.maxBytes, c.failed.compacted = 0, false
 			w.pass(2000)
-			if n := len(c.failed.copies); n != 6 || w.machine.IsBlocked() {
-				t.Errorf("the failed topic has %d copies, want 6; blocked: %+v", n, w.machine.Blocked())
+			if n := len(c.failed.forwarded); n != 6 || w.machine.IsBlocked() {
+				t.Errorf("the failed topic has %d forwarded records, want 6; blocked: %+v", n, w.machine.Blocked())
 			}
 		})
 	}

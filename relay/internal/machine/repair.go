@@ -27,7 +27,7 @@ type repair struct {
 	newest  state.Link      // the newest receipt that is beyond suspicion
 	present []state.Written // the records that the target has, and that need a new receipt
 	resent  []state.Written // the records that it has lost
-	queued  []state.Copy    // the queued records that it lacks
+	queued  []state.Queued  // the queued records that it lacks
 	found   int             // the number of the other queued records
 	// keepsOpenBatch means that the open batch can be repeated as it is.
 	keepsOpenBatch bool
@@ -116,12 +116,12 @@ func (r *repairer) checkRefusals(f *Finding) error {
 		if sources == nil {
 			continue
 		}
-		for _, c := range q.Copies {
-			source, err := r.history.sourceOf(c.Location)
+		for _, rec := range q.Records {
+			source, err := r.history.sourceOf(rec.Location)
 			if err != nil {
 				return err
 			}
-			if sources[source] && c.Kind() == state.Routed {
+			if sources[source] && rec.Kind() == state.Routed {
 				return errRefusalToCome
 			}
 		}
@@ -144,11 +144,11 @@ func (r *repairer) planReceipts(p *repair, chain *state.Chain, f *Finding) error
 			p.newest = state.Link{}
 			break
 		}
-		copies, previous, err := r.history.receipt(chain, p.newest)
+		records, previous, err := r.history.receipt(chain, p.newest)
 		if err != nil {
 			return fmt.Errorf("read a receipt of %v: %w", chain.Target, err)
 		}
-		for _, w := range slices.Backward(copies) {
+		for _, w := range slices.Backward(records) {
 			suspects = append(suspects, w)
 		}
 		p.newest = previous
@@ -180,21 +180,21 @@ func (p *repair) noteLoss(f *Finding, end int64) {
 func (r *repairer) planQueue(p *repair, q *state.Queue, f *Finding) error {
 	candidates := q.Open.Count
 	if f.SinceMS > 0 {
-		candidates = len(q.Copies)
+		candidates = len(q.Records)
 	}
-	for i, c := range q.Copies {
+	for i, rec := range q.Records {
 		// A missing record may have been compacted away. Its successors must then follow it again, or it would replace them.
 		mustFollow := f.hasHoles && len(p.queued) > 0
 		if i >= candidates || mustFollow {
-			p.queued = append(p.queued, q.Copies[i:]...)
+			p.queued = append(p.queued, q.Records[i:]...)
 			break
 		}
-		isPresent, err := r.lookUp(p, f, state.Written{Location: c.Location, Size: c.Size, Label: r.state.Queues.LabelOf(c)})
+		isPresent, err := r.lookUp(p, f, state.Written{Location: rec.Location, Size: rec.Size, Label: r.state.Queues.LabelOf(rec)})
 		if err != nil {
 			return err
 		}
 		if !isPresent {
-			p.queued = append(p.queued, c)
+			p.queued = append(p.queued, rec)
 			continue
 		}
 		p.found++
@@ -214,7 +214,7 @@ func (r *repairer) lookUp(p *repair, f *Finding, w state.Written) (isPresent boo
 	if err != nil {
 		return false, err
 	}
-	w.Offset, isPresent = f.offsets[copyID{source: source, Label: w.Label}]
+	w.Offset, isPresent = f.offsets[forwardedID{source: source, Label: w.Label}]
 	if isPresent {
 		p.present = append(p.present, w)
 	}
@@ -225,8 +225,8 @@ func (r *repairer) carryOut(l *lane, f *Finding, p *repair, nowMS int64) (err er
 	receipts := &r.state.Receipts
 	chain := receipts.Get(l.target)
 	newest := p.newest
-	for copies := range slices.Chunk(p.present, r.copiesPerReceipt()) {
-		newest = receipts.Prepare(chain, newest, f.Leadership.Epoch, copies, nowMS)
+	for records := range slices.Chunk(p.present, r.recordsPerReceipt()) {
+		newest = receipts.Prepare(chain, newest, f.Leadership.Epoch, records, nowMS)
 		if err := r.journal.save(nowMS); err != nil {
 			return err
 		}
@@ -245,10 +245,10 @@ func (r *repairer) carryOut(l *lane, f *Finding, p *repair, nowMS int64) (err er
 	return r.journal.saveAtOnce(nowMS)
 }
 
-// copiesPerReceipt keeps a receipt within the size of a step.
-func (r *repairer) copiesPerReceipt() int {
+// recordsPerReceipt keeps a receipt within the size of a step.
+func (r *repairer) recordsPerReceipt() int {
 	const typicalBytes = 16
-	return max(min(r.limits.ChangeBytes/typicalBytes, maxBatchCopies), 1)
+	return max(min(r.limits.ChangeBytes/typicalBytes, maxBatchRecords), 1)
 }
 
 // replaceQueue empties the queue and fills it again, because a queue can only grow at its end.
@@ -257,10 +257,10 @@ func (r *repairer) replaceQueue(l *lane, p *repair) {
 	var open state.Batch
 	if q := queues.Get(l.target); q != nil {
 		open = q.Open
-		queues.Pop(q, len(q.Copies))
+		queues.Pop(q, len(q.Records))
 	}
 	for _, w := range p.resent {
-		queues.Push(l.target, queues.CopyOf(w))
+		queues.Push(l.target, queues.QueuedOf(w))
 	}
 	for _, c := range p.queued {
 		queues.Push(l.target, c)

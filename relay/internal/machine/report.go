@@ -23,9 +23,9 @@ type Counts struct {
 	// OverdueFromMS is the earliest time at which a pending record is due, or at which a queue became blocked. It is 0 if there is
 	// neither. Once that time has passed, the partition counts as overdue.
 	OverdueFromMS int64
-	// CopiesByKind counts the written records by their kind, which says why a record was forwarded. Only the kinds with an
+	// WrittenByKind counts the written records by their kind, which says why a record was forwarded. Only the kinds with an
 	// ErrorName are failures, such as that of a record that matches no route. Report shows only those kinds.
-	CopiesByKind [state.Kinds]int64
+	WrittenByKind [state.Kinds]int64
 	// DedupIDs is the number of ids that are remembered for deduplication. Duplicates counts the
 	// records that were dropped as duplicates since this broker loaded the partition.
 	DedupIDs, Duplicates int64
@@ -50,7 +50,7 @@ func (c *Counts) Report(end, nowMS int64) relaystatus.Partition {
 	if c.OverdueFromMS != 0 {
 		p.OverdueMS = max(nowMS-c.OverdueFromMS, 0)
 	}
-	for kind, n := range c.CopiesByKind {
+	for kind, n := range c.WrittenByKind {
 		if name := state.Kind(kind).ErrorName(); name != "" && n > 0 {
 			if p.Failed == nil {
 				p.Failed = map[string]int64{}
@@ -76,7 +76,7 @@ func (m *Machine) Counts() Counts {
 		HandledOffsets: s.Position + m.journal.ownRecordCount,
 		Memory:         s.Memory(),
 		Cached:         int64(m.payloads.cache.bytes()),
-		CopiesByKind:   m.dispatcher.copiesByKind,
+		WrittenByKind:  m.dispatcher.writtenByKind,
 	}
 	if _, r, ok := s.Records.Next(); ok { // the timer or half message that is due first
 		c.OverdueFromMS = max(r.Due, 1) // 0 would mean that nothing is due
@@ -94,7 +94,7 @@ func (m *Machine) Blocked() (blocked []relaystatus.Blocked) {
 	for l := range m.dispatcher.failing {
 		if q := m.state.Queues.Get(l.target); q != nil {
 			blocked = append(blocked, relaystatus.Blocked{
-				Topic: l.target.Topic, Partition: l.target.Partition, Copies: int64(len(q.Copies)), SinceMS: l.failingSinceMS, Error: l.err.Error(),
+				Topic: l.target.Topic, Partition: l.target.Partition, Copies: int64(len(q.Records)), SinceMS: l.failingSinceMS, Error: l.err.Error(),
 			})
 		}
 	}

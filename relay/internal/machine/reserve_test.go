@@ -62,7 +62,7 @@ func TestOpenBatchLeavesTheCacheUnderPressure(t *testing.T) {
 	if w.step(); w.machine.Counts().Cached > 0 {
 		t.Errorf("the machine keeps %d bytes after a step", w.machine.Counts().Cached)
 	}
-	if w.settle(); len(w.topics["out"].copies) != len(messages) {
-		t.Errorf("the target has %d copies, want %d", len(w.topics["out"].copies), len(messages))
+	if w.settle(); len(w.topics["out"].forwarded) != len(messages) {
+		t.Errorf("the target has %d forwarded records, want %d", len(w.topics["out"].forwarded), len(messages))
 	}
 }

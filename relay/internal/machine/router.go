@@ -60,11 +60,11 @@ func (r *router) cost(size int32) int {
 func (r *router) route(m *message, routingKey []byte) {
 	r.subject.Set(routingKey, m.Record)
 	const noNumber = 0 // the kind Routed has no details
-	c := state.NewCopy(m.location, m.size(), state.Routed, noNumber)
+	rec := state.NewQueued(m.location, m.size(), state.Routed, noNumber)
 	routed := false
 	for i := range r.settings.Routes {
 		if route := &r.settings.Routes[i]; route.Condition.Matches(r.subject) {
-			r.pushCached(route.Target, &r.lookups[i], m, c)
+			r.pushCached(route.Target, &r.lookups[i], m, rec)
 			routed = true
 		}
 	}
@@ -72,30 +72,30 @@ func (r *router) route(m *message, routingKey []byte) {
 		return
 	}
 	if r.settings.AlternateTopic != "" {
-		r.push(r.settings.AlternateTopic, m, c)
+		r.push(r.settings.AlternateTopic, m, rec)
 	} else {
 		r.fail(m, state.Unrouted, noTargetAtFault)
 	}
 }
 
 // pushCached queues a record for the target of a route. It uses the route's cache to save map lookups.
-func (r *router) pushCached(topic string, cache *lookup, m *message, c state.Copy) {
+func (r *router) pushCached(topic string, cache *lookup, m *message, rec state.Queued) {
 	q := cache.queue
 	if q == nil {
 		cache.partitions = r.usablePartitionCount(topic)
 	}
 	target := r.choose(topic, cache.partitions, m)
 	// Reuse the last record's queue if the partition is the same. A queue that has become empty is no longer valid.
-	if q != nil && len(q.Copies) > 0 && q.Target.Partition == target.Partition {
-		r.queues.Append(q, c)
+	if q != nil && len(q.Records) > 0 && q.Target.Partition == target.Partition {
+		r.queues.Append(q, rec)
 	} else {
-		cache.queue = r.queues.Push(target, c)
+		cache.queue = r.queues.Push(target, rec)
 	}
 }
 
 // check queues a check of a half message. number counts the message's checks.
 func (r *router) check(m *message, number int) {
-	r.push(r.settings.CheckTopic, m, state.NewCopy(m.location, m.size(), state.Check, number))
+	r.push(r.settings.CheckTopic, m, state.NewQueued(m.location, m.size(), state.Check, number))
 }
 
 // noTargetAtFault tells router.fail that a record has failed by itself, and not because a target has refused it.
@@ -107,13 +107,13 @@ func (r *router) fail(m *message, why state.Kind, target string) {
 	if target != noTargetAtFault {
 		targetNumber = r.queues.NameNumber(target)
 	}
-	r.push(r.settings.FailedTopic, m, state.NewCopy(m.location, m.size(), why, targetNumber))
+	r.push(r.settings.FailedTopic, m, state.NewQueued(m.location, m.size(), why, targetNumber))
 }
 
 // topicFor returns the topic in which a queued record belongs now. A routed record keeps the topic that it was queued for. Checks
 // and failed records go to the topic that the settings name now, so that an operator can replace a broken topic.
-func (r *router) topicFor(c state.Copy, queuedFor string) string {
-	switch c.Kind() {
+func (r *router) topicFor(rec state.Queued, queuedFor string) string {
+	switch rec.Kind() {
 	case state.Routed:
 		return queuedFor
 	case state.Check:
@@ -123,9 +123,9 @@ func (r *router) topicFor(c state.Copy, queuedFor string) string {
 }
 
 // push chooses a partition of the topic, and puts c into its queue.
-func (r *router) push(topic string, m *message, c state.Copy) {
+func (r *router) push(topic string, m *message, rec state.Queued) {
 	target := r.choose(topic, r.usablePartitionCount(topic), m)
-	r.queues.Push(target, c)
+	r.queues.Push(target, rec)
 }
 
 // usablePartitionCount returns the number of partitions that a new record can go to. It is 0 while earlier records wait for the

@@ -19,14 +19,14 @@ type topic struct {
 	nameless   bool // its refusals name no records
 	down       bool
 	hidden     bool // the view does not have it yet
-	copies     []written
+	forwarded  []written
 	id         protocol.TopicID
 	epoch      int32 // the leader epoch of all partitions
 	viewLag    int32 // the view has an epoch that is lower by this
 	logs       map[int32]*targetLog
 }
 
-// written is a copy in a target.
+// written is a forwarded record in a target.
 type written struct {
 	partition  int32
 	offset     int64
@@ -156,7 +156,7 @@ func (t *topic) elect(gap int64, isLost func(record.Batch) bool) {
 			log.epochStarts[i] = min(log.epochStarts[i], log.end)
 		}
 		log.epochStarts = append(log.epochStarts, log.end)
-		t.copies = slices.DeleteFunc(t.copies, func(c written) bool { return c.partition == p && c.offset >= log.end })
+		t.forwarded = slices.DeleteFunc(t.forwarded, func(c written) bool { return c.partition == p && c.offset >= log.end })
 		if log.end < oldEnd && gap > 0 {
 			b := record.Gap(int32(oldEnd - log.end + gap))
 			b.SetBaseOffset(log.end)
@@ -199,7 +199,7 @@ func (t *topic) append(tp protocol.TopicPartition, b record.Batch, nowMS int64) 
 		return TooLarge, -1, nil
 	}
 	log := t.log(tp.Partition)
-	var copies []written
+	var forwarded []written
 	for r, err := range b.Records(1 << 30) {
 		if err != nil {
 			panic(err)
@@ -209,7 +209,7 @@ func (t *topic) append(tp protocol.TopicPartition, b record.Batch, nowMS int64) 
 		for h := range r.Headers() {
 			c.headers = append(c.headers, string(h.Key)+"="+string(h.Value))
 		}
-		if copies = append(copies, c); t.compacted && r.Key == nil {
+		if forwarded = append(forwarded, c); t.compacted && r.Key == nil {
 			invalid = append(invalid, r.OffsetDelta)
 		}
 	}
@@ -225,6 +225,6 @@ func (t *topic) append(tp protocol.TopicPartition, b record.Batch, nowMS int64) 
 	b.SetBaseOffset(log.end)
 	log.batches = append(log.batches, b)
 	log.end = b.NextOffset()
-	t.copies = append(t.copies, copies...)
+	t.forwarded = append(t.forwarded, forwarded...)
 	return Written, b.BaseOffset(), nil
 }

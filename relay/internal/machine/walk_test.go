@@ -197,7 +197,7 @@ func describe(s *state.State) string {
 		lines = append(lines, fmt.Sprint(slot, r))
 	}
 	for q := range s.Queues.All() {
-		lines = append(lines, fmt.Sprint(q.Target, q.Copies, q.Open))
+		lines = append(lines, fmt.Sprint(q.Target, q.Records, q.Open))
 	}
 	for c := range s.Receipts.All() {
 		lines = append(lines, fmt.Sprint(*c))
@@ -222,10 +222,10 @@ func (w *walk) finish() {
 	}
 }
 
-// fate is what became of a record: its copies as TOPIC or TOPIC:ERROR or TOPIC:CHECK.
+// fate is what became of a record: its forwarded records as TOPIC or TOPIC:ERROR or TOPIC:CHECK.
 type fate struct {
-	copies  []string
-	firstMS int64 // of the first copy in a target
+	forwarded []string
+	firstMS   int64 // of the first forwarded record in a target
 }
 
 func (w *walk) fates() map[int64]*fate {
@@ -235,17 +235,17 @@ func (w *walk) fates() map[int64]*fate {
 	}
 	for _, name := range []string{"checks", "failed", "out", "some", "strict"} {
 		last := map[int32]int64{}
-		for _, c := range w.topics[name].copies {
+		for _, c := range w.topics[name].forwarded {
 			source, _ := strconv.ParseInt(strings.TrimPrefix(c.header("relay.source"), "in:7:"), 10, 64)
 			f := fates[source]
 			if f == nil {
-				w.Fatalf("%s has a copy of offset %d, which was never committed", name, source)
+				w.Fatalf("%s has a forwarded record of offset %d, which was never committed", name, source)
 			}
 			if detail := c.header("relay.error") + c.header("relay.check"); detail != "" {
-				f.copies = append(f.copies, name+":"+detail)
+				f.forwarded = append(f.forwarded, name+":"+detail)
 				continue
 			}
-			if f.copies = append(f.copies, name); f.firstMS == 0 || c.atMS < f.firstMS {
+			if f.forwarded = append(f.forwarded, name); f.firstMS == 0 || c.atMS < f.firstMS {
 				f.firstMS = c.atMS
 			}
 			if immediate[source] && source < last[c.partition] {
@@ -286,25 +286,25 @@ func (w *walk) check() {
 	duplicates := w.duplicates(fates)
 	for i, r := range w.sent {
 		if r.verb != "" && r.verb != "half" {
-			if f := fates[r.offset].copies; len(f) > 1 || len(f) == 1 && f[0] != "failed:conflict" && f[0] != "failed:unknown-id" {
-				w.Errorf("the decision %+v has the copies %v", r, f)
+			if f := fates[r.offset].forwarded; len(f) > 1 || len(f) == 1 && f[0] != "failed:conflict" && f[0] != "failed:unknown-id" {
+				w.Errorf("the decision %+v has the forwarded records %v", r, f)
 			}
 			continue
 		}
 		f := fates[r.offset]
 		checks := 0
-		for ; checks < len(f.copies) && strings.HasPrefix(f.copies[checks], "checks:"); checks++ {
-			if f.copies[checks] != fmt.Sprint("checks:", checks+1) || r.verb != "half" {
-				w.Errorf("%+v has the copies %v", r, f.copies)
+		for ; checks < len(f.forwarded) && strings.HasPrefix(f.forwarded[checks], "checks:"); checks++ {
+			if f.forwarded[checks] != fmt.Sprint("checks:", checks+1) || r.verb != "half" {
+				w.Errorf("%+v has the forwarded records %v", r, f.forwarded)
 			}
 		}
-		got := strings.Join(f.copies[checks:], " ")
+		got := strings.Join(f.forwarded[checks:], " ")
 		allowed := r.allowed(w.sent[i+1:], fates)
 		if duplicates[r.offset] && allowed[0] != "failed:expired" {
 			allowed = []string{""}
 		}
 		if !slices.Contains(allowed, got) || got == "failed:expired" && checks != 3 {
-			w.Errorf("%+v has the copies %q after %d checks, want one of %q", r, got, checks, allowed)
+			w.Errorf("%+v has the forwarded records %q after %d checks, want one of %q", r, got, checks, allowed)
 		}
 		if f.firstMS != 0 && r.delayMS > 0 && f.firstMS <= r.appendMS+r.delayMS {
 			w.Errorf("%+v came %d ms after its append", r, f.firstMS-r.appendMS)
@@ -326,7 +326,7 @@ func (r *sentRecord) allowed(later []*sentRecord, fates map[int64]*fate) []strin
 		if d.id != r.id {
 			continue
 		}
-		failed := len(fates[d.offset].copies) > 0
+		failed := len(fates[d.offset].forwarded) > 0
 		switch {
 		case undecided && failed && d.committedMS > r.appendMS+7000:
 			return []string{"failed:expired"}

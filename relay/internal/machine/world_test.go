@@ -219,11 +219,11 @@ func (w *world) pass(ms int64) {
 	w.now = end
 }
 
-// want checks the copies in a topic. Each is its value, and then its error, target or check number.
+// want checks the forwarded records in a topic. Each is its value, and then its error, target or check number.
 func (w *world) want(topic string, want ...string) {
 	w.Helper()
 	var got []string
-	for _, c := range w.topics[topic].copies {
+	for _, c := range w.topics[topic].forwarded {
 		parts := []string{c.value, c.header("relay.error"), c.header("relay.target"), c.header("relay.check")}
 		got = append(got, strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), " "))
 	}

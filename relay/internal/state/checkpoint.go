@@ -7,8 +7,8 @@ import "iter"
 
 // CheckpointBytes estimates the size of a checkpoint.
 func (s *State) CheckpointBytes() int64 {
-	const recordBytes, copyBytes, decisionBytes, idBytes, chainBytes = 36, 12, 14, 36, 64 // typical sizes in a checkpoint
-	return recordBytes*int64(s.Records.Len()) + copyBytes*int64(s.Queues.CopyCount()) +
+	const recordBytes, queuedBytes, decisionBytes, idBytes, chainBytes = 36, 12, 14, 36, 64 // typical sizes in a checkpoint
+	return recordBytes*int64(s.Records.Len()) + queuedBytes*int64(s.Queues.RecordCount()) +
 		decisionBytes*int64(len(s.History.ring)) + idBytes*int64(s.Window.Len()) + chainBytes*int64(len(s.Receipts.byTarget))
 }
 
@@ -39,8 +39,8 @@ func (s *State) CheckpointHead(maxBytes int) iter.Seq[[]byte] {
 			}
 		}
 		for q := range s.Queues.All() {
-			for _, c := range q.Copies {
-				e.pushCopy(q, c)
+			for _, rec := range q.Records {
+				e.pushQueued(q, rec)
 				if !flushIfFull() {
 					return
 				}

@@ -31,10 +31,10 @@ const (
 	//   - For a check, the number counts the half message's checks.
 	//   - For a record to the failed topic, the number stands for the target topic at fault, if any.
 	//   - For any other record, the number is 0.
-	opPushCopy  // appends a record to a queue: queue, location, size, tag
-	opOpenBatch // says that the first records are being sent as a batch: queue, producer id, epoch, sequence, count
-	opPopCopies // removes the first records: queue, count
-	opMoveCopy  // says that a record's bytes were written again: queue, index, location
+	opPushQueued // appends a record to a queue: queue, location, size, tag
+	opOpenBatch  // says that the first records are being sent as a batch: queue, producer id, epoch, sequence, count
+	opPopQueued  // removes the first records: queue, count
+	opMoveQueued // says that a record's bytes were written again: queue, index, location
 
 	// These operations change the deduplication window, which has the recent deduplication ids, numbered consecutively. They need
 	// version 2 of the control records.
@@ -81,8 +81,8 @@ func (e *encoder) addTopic(topic string) {
 	e.buf = append(e.buf, topic...)
 }
 
-func (e *encoder) pushCopy(q *Queue, c Copy) {
-	e.op(opPushCopy, int64(q.topicNumber), int64(q.Target.Partition), c.Location, int64(c.Size), int64(c.tag))
+func (e *encoder) pushQueued(q *Queue, rec Queued) {
+	e.op(opPushQueued, int64(q.topicNumber), int64(q.Target.Partition), rec.Location, int64(rec.Size), int64(rec.tag))
 }
 
 func (e *encoder) openBatch(q *Queue, b Batch) {

@@ -23,12 +23,12 @@ type Batch struct {
 
 // Queue has the unwritten records for one target partition. Only the methods of Queues change it.
 //
-// Invariant: 0 ≤ Open.Count ≤ len(Copies). An empty queue is removed, and never used again.
+// Invariant: 0 ≤ Open.Count ≤ len(Records). An empty queue is removed, and never used again.
 type Queue struct {
-	Target protocol.TopicPartition
-	Copies []Copy
-	Open   Batch // the "open batch": the batch that is under way
-	Popped int   // records that have left the queue since this process created it
+	Target  protocol.TopicPartition
+	Records []Queued
+	Open    Batch // the "open batch": the batch that is under way
+	Popped  int   // records that have left the queue since this process created it
 
 	topicNumber int // Queues.NameNumber of Target.Topic
 }
@@ -40,10 +40,10 @@ type Queues struct {
 
 	byTarget map[protocol.TopicPartition]*Queue
 	created  []protocol.TopicPartition // see TakeCreated
-	copies   int                       // the number of records in all queues
+	records  int                       // the number of records in all queues
 	// ready counts the entries in the queues for each ready record, by its location. Checks are not counted, because their half
 	// messages are not ready.
-	ready copyCounts
+	ready queueCounts
 
 	// Operations and queued records refer to topics by numbers (topic_numbers.go).
 	names   []string
@@ -56,8 +56,8 @@ func (qs *Queues) Get(target protocol.TopicPartition) *Queue { return qs.byTarge
 // All iterates over the queues, in no order.
 func (qs *Queues) All() iter.Seq[*Queue] { return maps.Values(qs.byTarget) }
 
-// CopyCount returns the number of unwritten records.
-func (qs *Queues) CopyCount() int { return qs.copies }
+// RecordCount returns the number of unwritten records.
+func (qs *Queues) RecordCount() int { return qs.records }
 
 // Ready returns the number of records that are ready and still queued for a target.
 func (qs *Queues) Ready() int { return qs.ready.len }
@@ -74,22 +74,22 @@ func (qs *Queues) TakeCreated() []protocol.TopicPartition {
 }
 
 // Push adds a record at the end of a target's queue, and returns that queue.
-func (qs *Queues) Push(target protocol.TopicPartition, c Copy) *Queue {
+func (qs *Queues) Push(target protocol.TopicPartition, rec Queued) *Queue {
 	q := qs.byTarget[target]
 	if q == nil {
 		q = qs.create(target, qs.NameNumber(target.Topic))
 		qs.created = append(qs.created, target)
 	}
-	qs.Append(q, c)
+	qs.Append(q, rec)
 	return q
 }
 
 // Append is like Push, for a caller that already has the queue. The queue must not have become empty since the caller got it,
 // because an empty queue is removed.
-func (qs *Queues) Append(q *Queue, c Copy) {
-	qs.ops.pushCopy(q, c)
-	q.Copies = append(q.Copies, c)
-	qs.link(c)
+func (qs *Queues) Append(q *Queue, rec Queued) {
+	qs.ops.pushQueued(q, rec)
+	q.Records = append(q.Records, rec)
+	qs.link(rec)
 }
 
 // SetOpenBatch notes that the first records of a queue are sent in the batch b.
@@ -103,9 +103,9 @@ func (qs *Queues) AbortBatch(q *Queue) { qs.SetOpenBatch(q, Batch{}) }
 
 // Pop removes the first n records of a queue, and its open batch.
 func (qs *Queues) Pop(q *Queue, n int) {
-	qs.ops.op(opPopCopies, int64(q.topicNumber), int64(q.Target.Partition), int64(n))
-	for _, c := range q.Copies[:n] {
-		qs.unlink(c)
+	qs.ops.op(opPopQueued, int64(q.topicNumber), int64(q.Target.Partition), int64(n))
+	for _, rec := range q.Records[:n] {
+		qs.unlink(rec)
 	}
 	qs.drop(q, n)
 }
@@ -113,10 +113,10 @@ func (qs *Queues) Pop(q *Queue, n int) {
 // Move notes that the payload of the i-th record of a queue is at a new offset. The cleaner writes old payloads to the end of
 // the log again, so that their segments can be deleted.
 func (qs *Queues) Move(q *Queue, i int, location int64) {
-	qs.ops.op(opMoveCopy, int64(q.topicNumber), int64(q.Target.Partition), int64(i), location)
-	qs.unlink(q.Copies[i])
-	q.Copies[i].Location = location
-	qs.link(q.Copies[i])
+	qs.ops.op(opMoveQueued, int64(q.topicNumber), int64(q.Target.Partition), int64(i), location)
+	qs.unlink(q.Records[i])
+	q.Records[i].Location = location
+	qs.link(q.Records[i])
 }
 
 func (qs *Queues) create(target protocol.TopicPartition, topicNumber int) *Queue {
@@ -126,43 +126,43 @@ func (qs *Queues) create(target protocol.TopicPartition, topicNumber int) *Queue
 }
 
 func (qs *Queues) drop(q *Queue, n int) {
-	q.Copies = q.Copies[n:]
+	q.Records = q.Records[n:]
 	q.Open = Batch{}
 	q.Popped += n
-	if len(q.Copies) == 0 {
+	if len(q.Records) == 0 {
 		delete(qs.byTarget, q.Target)
 	}
 }
 
-// link counts a record in qs.copies, qs.ready and qs.usage. A payload that several queued records share is added to qs.usage
+// link counts a record in qs.records, qs.ready and qs.usage. A payload that several queued records share is added to qs.usage
 // only once, with the first of them. Checks are not tracked in qs.ready, so each check adds its payload.
-func (qs *Queues) link(c Copy) {
-	qs.copies++
-	if c.Kind() != Check {
-		if first := qs.ready.add(c.Location); !first {
+func (qs *Queues) link(rec Queued) {
+	qs.records++
+	if rec.Kind() != Check {
+		if first := qs.ready.add(rec.Location); !first {
 			return
 		}
 	}
-	qs.usage.add(c.Location, c.Size)
+	qs.usage.add(rec.Location, rec.Size)
 }
 
 // unlink reverses link.
-func (qs *Queues) unlink(c Copy) {
-	qs.copies--
-	if c.Kind() != Check {
-		if last := qs.ready.remove(c.Location); !last {
+func (qs *Queues) unlink(rec Queued) {
+	qs.records--
+	if rec.Kind() != Check {
+		if last := qs.ready.remove(rec.Location); !last {
 			return
 		}
 	}
-	qs.usage.remove(c.Location, c.Size)
+	qs.usage.remove(rec.Location, rec.Size)
 }
 
 // index builds the counters, and lists all queues as created. It is called after a replay, which only fills the queues.
 func (qs *Queues) index() {
 	for target, q := range qs.byTarget {
 		qs.created = append(qs.created, target)
-		for _, c := range q.Copies {
-			qs.link(c)
+		for _, rec := range q.Records {
+			qs.link(rec)
 		}
 	}
 }

@@ -79,21 +79,21 @@ const (
 )
 
 // LabelOf returns the label of a queued record.
-func (qs *Queues) LabelOf(c Copy) Label {
-	if c.Kind() == Check {
-		return Label{Kind: Check, Check: c.CheckCount()}
+func (qs *Queues) LabelOf(rec Queued) Label {
+	if rec.Kind() == Check {
+		return Label{Kind: Check, Check: rec.CheckCount()}
 	}
-	atFault, _ := qs.TargetAtFault(c)
-	return Label{Kind: c.Kind(), AtFault: atFault}
+	atFault, _ := qs.TargetAtFault(rec)
+	return Label{Kind: rec.Kind(), AtFault: atFault}
 }
 
-// CopyOf returns the entry with which a written record can be queued again.
-func (qs *Queues) CopyOf(w Written) Copy {
+// QueuedOf returns the entry with which a written record can be queued again.
+func (qs *Queues) QueuedOf(w Written) Queued {
 	number := w.Check
 	if w.AtFault != "" {
 		number = qs.NameNumber(w.AtFault)
 	}
-	return NewCopy(w.Location, w.Size, w.Kind, number)
+	return NewQueued(w.Location, w.Size, w.Kind, number)
 }
 
 // Get returns the chain of a target, or nil.
@@ -129,15 +129,15 @@ func (rs *Receipts) NoteOpening(c *Chain, nowMS int64) {
 }
 
 // Add adds a receipt for the given records, whose offsets ascend. A step can have only one receipt for each target.
-func (rs *Receipts) Add(c *Chain, epoch int32, copies []Written, nowMS int64) {
-	c.Newest = rs.encode(opReceipt, c, c.Newest, epoch, copies, nowMS)
+func (rs *Receipts) Add(c *Chain, epoch int32, written []Written, nowMS int64) {
+	c.Newest = rs.encode(opReceipt, c, c.Newest, epoch, written, nowMS)
 	rs.unsaved = append(rs.unsaved, c)
 }
 
 // Prepare is like Add, but the receipt follows previous, and counts only once SetNewest leads to it. The caller must save it,
 // and put the offset of that step into the result.
-func (rs *Receipts) Prepare(c *Chain, previous Link, epoch int32, copies []Written, nowMS int64) Link {
-	return rs.encode(opPreparedReceipt, c, previous, epoch, copies, nowMS)
+func (rs *Receipts) Prepare(c *Chain, previous Link, epoch int32, written []Written, nowMS int64) Link {
+	return rs.encode(opPreparedReceipt, c, previous, epoch, written, nowMS)
 }
 
 // SetNewest lets a chain end with another receipt.

@@ -37,13 +37,13 @@ func (e *encoder) setNewest(chain int64, l Link) {
 }
 
 // encode encodes a receipt, and returns a link to it that lacks the step.
-func (rs *Receipts) encode(op byte, c *Chain, previous Link, epoch int32, copies []Written, nowMS int64) Link {
+func (rs *Receipts) encode(op byte, c *Chain, previous Link, epoch int32, written []Written, nowMS int64) Link {
 	encoded := rs.scratch[:0]
 	lowest := int64(math.MaxInt64)
 	var offset, location int64
 	var names []string
-	for i := range copies {
-		w := &copies[i]
+	for i := range written {
+		w := &written[i]
 		encoded = binary.AppendVarint(encoded, w.Offset-offset)
 		encoded = binary.AppendVarint(encoded, w.Location-location)
 		encoded = binary.AppendVarint(encoded, int64(w.Size))
@@ -104,12 +104,12 @@ func (rs *Receipts) Checkpoint(maxBytes int) iter.Seq[[]byte] {
 
 // receiptOp is a decoded operation. Only the fields of its kind are set.
 type receiptOp struct {
-	kind   byte
-	chain  Chain // its number, and the fields that the operation sets
-	before Link  // the link of a receipt to the previous one
-	hold   hold
-	copies []byte
-	doubt  Doubt
+	kind    byte
+	chain   Chain // its number, and the fields that the operation sets
+	before  Link  // the link of a receipt to the previous one
+	hold    hold
+	written []byte
+	doubt   Doubt
 }
 
 func (d *decoder) time() int64 { return d.number(math.MinInt64, math.MaxInt64) }
@@ -137,7 +137,7 @@ func (d *decoder) receiptOp() receiptOp {
 		op.before = d.link()
 		op.chain.Newest = Link{Epoch: d.int32(), End: d.offset()}
 		op.hold.location = d.offset()
-		op.copies = d.bytes(int(d.number(0, int64(len(d.buf)))))
+		op.written = d.bytes(int(d.number(0, int64(len(d.buf)))))
 	case opSetNewest:
 		op.chain.Newest = d.link()
 	case opSetDoubt:
@@ -186,21 +186,21 @@ func (rs *Receipts) Replay(ops []byte, step, atMS int64) error {
 }
 
 // ReceiptIn returns the chain's receipt among the operations of a step.
-func (c *Chain) ReceiptIn(ops []byte) (copies []Written, previous Link, err error) {
+func (c *Chain) ReceiptIn(ops []byte) (written []Written, previous Link, err error) {
 	for d := (decoder{buf: ops}); d.at < len(ops); {
 		op := d.receiptOp()
 		if d.bad {
 			break
 		}
 		if isReceipt := op.kind == opReceipt || op.kind == opPreparedReceipt; isReceipt && op.chain.number == c.number {
-			copies, err = decodeWritten(op.copies)
-			return copies, op.before, err
+			written, err = decodeWritten(op.written)
+			return written, op.before, err
 		}
 	}
 	return nil, Link{}, errMalformedReceipts
 }
 
-func decodeWritten(encoded []byte) (copies []Written, err error) {
+func decodeWritten(encoded []byte) (written []Written, err error) {
 	var w Written
 	names := []string{""} // by their numbers
 	for d := (decoder{buf: encoded}); d.at < len(encoded); {
@@ -221,7 +221,7 @@ func decodeWritten(encoded []byte) (copies []Written, err error) {
 		if d.bad || w.Kind >= Kinds {
 			return nil, errMalformedReceipts
 		}
-		copies = append(copies, w)
+		written = append(written, w)
 	}
-	return copies, nil
+	return written, nil
 }

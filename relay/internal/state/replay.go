@@ -99,7 +99,7 @@ func (s *State) replayOne(kind byte, d *decoder) {
 		d.bad = len(qs.byTarget) > 0 // a remaining queue would still need its name
 		qs.names = nil
 		qs.numbers = map[string]int{}
-	case opPushCopy, opOpenBatch, opPopCopies, opMoveCopy:
+	case opPushQueued, opOpenBatch, opPopQueued, opMoveQueued:
 		qs.replay(kind, d)
 	case opSetWindowBounds, opAddDedupID, opForgetDedupIDs:
 		s.Window.replay(kind, d)
@@ -134,32 +134,32 @@ func (qs *Queues) replay(kind byte, d *decoder) {
 	target := protocol.TopicPartition{Topic: qs.topicName(topicNumber), Partition: partition}
 	q := qs.byTarget[target]
 	if q == nil {
-		if kind != opPushCopy { // only a push creates a queue
+		if kind != opPushQueued { // only a push creates a queue
 			d.bad = true
 			return
 		}
 		q = qs.create(target, topicNumber)
 	}
-	copies := int64(len(q.Copies)) // at least 1, except before a queue's first push: qs.drop removes a queue that becomes empty
+	records := int64(len(q.Records)) // at least 1, except before a queue's first push: qs.drop removes a queue that becomes empty
 	switch kind {
-	case opPushCopy:
-		c := Copy{Location: d.offset(), Size: d.int32(), tag: d.tag()}
-		numberNamesTopic := c.Kind() != Check // the number in a check's tag counts the checks instead
-		unknownName := numberNamesTopic && c.tag.number() > len(qs.names)
-		unknownKind := c.Kind() >= Kinds
+	case opPushQueued:
+		rec := Queued{Location: d.offset(), Size: d.int32(), tag: d.tag()}
+		numberNamesTopic := rec.Kind() != Check // the number in a check's tag counts the checks instead
+		unknownName := numberNamesTopic && rec.tag.number() > len(qs.names)
+		unknownKind := rec.Kind() >= Kinds
 		d.bad = d.bad || unknownKind || unknownName
-		q.Copies = append(q.Copies, c)
+		q.Records = append(q.Records, rec)
 	case opOpenBatch:
 		q.Open = Batch{
 			ProducerID: d.number(0, math.MaxInt64),
 			Epoch:      int16(d.number(0, math.MaxInt16)),
 			Sequence:   d.int32(),
-			Count:      int(d.number(0, copies)),
+			Count:      int(d.number(0, records)),
 		}
-	case opPopCopies:
-		qs.drop(q, int(d.number(1, copies)))
-	case opMoveCopy:
-		i := d.number(0, copies-1)
-		q.Copies[i].Location = d.offset()
+	case opPopQueued:
+		qs.drop(q, int(d.number(1, records)))
+	case opMoveQueued:
+		i := d.number(0, records-1)
+		q.Records[i].Location = d.offset()
 	}
 }

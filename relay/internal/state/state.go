@@ -5,7 +5,7 @@ import "github.com/gracchus-mq/gracchus/protocol"
 // The memory that the state takes at most, in bytes.
 const (
 	RecordBytes = 64 // for each pending record
-	CopyBytes   = 16 // for each unwritten record
+	QueuedBytes = 16 // for each unwritten record
 	DedupBytes  = 56 // for each id in the deduplication window
 )
 
@@ -37,7 +37,7 @@ func New(start int64) *State {
 		ops:      &s.ops,
 		usage:    &s.Usage,
 		byTarget: map[protocol.TopicPartition]*Queue{},
-		ready:    copyCounts{groups: map[int64]countGroup{}},
+		ready:    queueCounts{groups: map[int64]countGroup{}},
 		numbers:  map[string]int{},
 	}
 	s.Window.ops = &s.ops
@@ -57,7 +57,7 @@ func (s *State) Pending() int { return s.Records.Len() + s.Queues.Ready() }
 
 // Memory returns the bytes that are charged for the pending records, the queues and the deduplication ids.
 func (s *State) Memory() int64 {
-	return RecordBytes*int64(s.Pending()) + CopyBytes*int64(s.Queues.CopyCount()) + DedupBytes*int64(s.Window.Len())
+	return RecordBytes*int64(s.Pending()) + QueuedBytes*int64(s.Queues.RecordCount()) + DedupBytes*int64(s.Window.Len())
 }
 
 // Unsaved returns the size of the operations that TakeOperations and Receipts.TakeOperations would return.

@@ -78,8 +78,8 @@ func liveBytes() int64 {
 }
 
 func TestMemoryOfARecord(t *testing.T) {
-	if size := unsafe.Sizeof(Copy{}); size != CopyBytes {
-		t.Errorf("a copy has %d bytes", size)
+	if size := unsafe.Sizeof(Queued{}); size != QueuedBytes {
+		t.Errorf("a queued record has %d bytes", size)
 	}
 	const n = 205_000 // the index of ids has just doubled
 	before, s := liveBytes(), New(0)
@@ -132,8 +132,8 @@ func everyOperation() []byte {
 	s.Records.Remove(s.Records.Add(Record{Source: 1, Location: 1, Due: 2, Size: 3, Stage: Waiting}))
 	s.Records.Move(s.Records.Add(Record{Source: 4, Location: 4, Due: 5, ID: idOf(1), Size: 6, Checks: 7, Stage: Undecided}), 8)
 	s.History.Remember(idOf(2), WasCommitted)
-	s.Queues.Push(target, NewCopy(9, 10, Routed, 0))
-	s.Queues.Push(target, NewCopy(11, 12, TooLarge, 1))
+	s.Queues.Push(target, NewQueued(9, 10, Routed, 0))
+	s.Queues.Push(target, NewQueued(11, 12, TooLarge, 1))
 	s.Queues.Pop(s.Queues.Get(target), 1)
 	s.Queues.SetOpenBatch(s.Queues.Get(target), Batch{ProducerID: 13, Epoch: 14, Sequence: 15, Count: 1})
 	s.Queues.Move(s.Queues.Get(target), 0, 16)

@@ -21,17 +21,17 @@ func (qs *Queues) topicName(number int) string { return qs.names[number-1] }
 
 // TargetAtFault returns, for a record for the failed topic, the topic that has not taken the record. ok is false if none is at
 // fault.
-func (qs *Queues) TargetAtFault(c Copy) (topic string, ok bool) {
-	if c.tag.number() == 0 {
+func (qs *Queues) TargetAtFault(rec Queued) (topic string, ok bool) {
+	if rec.tag.number() == 0 {
 		return "", false
 	}
-	return qs.topicName(c.tag.number()), true
+	return qs.topicName(rec.tag.number()), true
 }
 
 // ForgetNames frees the numbers of all topics. It does nothing while any record is queued, because that record may use a
 // number.
 func (qs *Queues) ForgetNames() {
-	if qs.copies == 0 && len(qs.names) > 0 {
+	if qs.records == 0 && len(qs.names) > 0 {
 		qs.ops.op(opForgetTopics)
 		qs.names = nil
 		qs.numbers = map[string]int{}

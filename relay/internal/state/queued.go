@@ -2,11 +2,11 @@ package state
 
 import "slices"
 
-// Copy is a queued record, in 16 bytes. It does not hold the payload, but only its location.
-type Copy struct {
+// Queued is a record in a queue, in 16 bytes. It does not hold the payload, but only its location.
+type Queued struct {
 	Location int64 // the offset of the payload
 	Size     int32 // of the payload, in bytes
-	tag      tag   // packs the kind and the number; see NewCopy
+	tag      tag   // packs the kind and the number; see NewQueued
 }
 
 // Kind says why a record is forwarded. The numbers are stored.
@@ -56,14 +56,14 @@ func KindOfError(name string) Kind {
 	return Kinds
 }
 
-// NewCopy returns an entry for a queue. The meaning of number depends on the kind. For a check, it counts the half message's
+// NewQueued returns an entry for a queue. The meaning of number depends on the kind. For a check, it counts the half message's
 // checks. For a record for the failed topic, it is the Queues.NameNumber of the target that is at fault. Otherwise it is 0.
-func NewCopy(location int64, size int32, kind Kind, number int) Copy {
-	return Copy{Location: location, Size: size, tag: tagOf(uint8(kind), number)}
+func NewQueued(location int64, size int32, kind Kind, number int) Queued {
+	return Queued{Location: location, Size: size, tag: tagOf(uint8(kind), number)}
 }
 
 // Kind says why the record is written.
-func (c Copy) Kind() Kind { return Kind(c.tag.kind()) }
+func (rec Queued) Kind() Kind { return Kind(rec.tag.kind()) }
 
 // CheckCount returns, for a record of the kind Check, how many checks its half message has had, including this one.
-func (c Copy) CheckCount() int { return c.tag.number() }
+func (rec Queued) CheckCount() int { return rec.tag.number() }

@@ -13,8 +13,8 @@ import (
 
 // This file builds the bytes of open batches. A draft is one such batch while it is being built.
 
-// copier builds the open batches of queues. It reads each original, and adds the broker's headers.
-type copier struct {
+// batchBuilder builds the open batches of queues. It reads each original, and adds the broker's headers.
+type batchBuilder struct {
 	queues       *state.Queues
 	payloads     *payloads // reads the records from the relay's log
 	sourcePrefix string    // "topic:partition:", the start of each relay.source header
@@ -23,20 +23,20 @@ type copier struct {
 	text    []byte          // scratch space for the value of relay.source
 }
 
-func newCopier(relay protocol.TopicPartition, queues *state.Queues, p *payloads) *copier {
-	return &copier{queues: queues, payloads: p, sourcePrefix: fmt.Sprintf("%s:%d:", relay.Topic, relay.Partition)}
+func newBatchBuilder(relay protocol.TopicPartition, queues *state.Queues, p *payloads) *batchBuilder {
+	return &batchBuilder{queues: queues, payloads: p, sourcePrefix: fmt.Sprintf("%s:%d:", relay.Topic, relay.Partition)}
 }
 
 // overhead estimates by how many bytes a forwarded record is larger than its original, because of the header relay.source.
-func (c *copier) overhead() int {
+func (b *batchBuilder) overhead() int {
 	const besidesPrefix = 40 // a rough allowance for the header's key, the offset and the lengths
-	return len(c.sourcePrefix) + besidesPrefix
+	return len(b.sourcePrefix) + besidesPrefix
 }
 
 // build builds the open batch of each draft's queue. It builds all batches side by side, in the order of the relay's log, so that it
 // reads each batch of that log only once, even if several queues need it. For this, list is a heap: on top is the draft whose next
 // original comes first in the log.
-func (c *copier) build(list drafts, nowMS int64) error {
+func (b *batchBuilder) build(list drafts, nowMS int64) error {
 	list = list.distinct() // targets with the same records share one batch
 	for i := range list {
 		open := list[i].queue.Open
@@ -46,10 +46,10 @@ func (c *copier) build(list drafts, nowMS int64) error {
 	var m message
 	for len(list) > 0 {
 		d := &list[0]
-		if err := c.payloads.readCopy(d.next(), &m); err != nil {
+		if err := b.payloads.readOriginal(d.next(), &m); err != nil {
 			return err
 		}
-		c.add(d, &m, nowMS)
+		b.add(d, &m, nowMS)
 		if d.builder.Count() == d.queue.Open.Count {
 			if err := d.finish(); err != nil {
 				return err
@@ -74,28 +74,27 @@ var (
 )
 
 // add adds the draft's next record, whose original is m, to the draft's batch.
-func (c *copier) add(d *draft, m *message, nowMS int64) {
+func (b *batchBuilder) add(d *draft, m *message, nowMS int64) {
 	next := d.next()
 	// The batch's buffer is allocated only now, after its first record was read. The relay limits its memory, and the read of a large
 	// record waits until there is room. A buffer that was allocated earlier would take memory during that wait.
 	if d.builder.Count() == 0 {
 		d.builder.Use(newBuffer(record.HeaderSize+d.lane.batchBytes)).SetCodec(m.codec, record.DefaultLevel)
 	}
-	c.text = append(c.text[:0], c.sourcePrefix...)
-	c.text = strconv.AppendInt(c.text, m.sourceOffset, 10)
-	c.headers = append(c.headers[:0], record.Header{Key: sourceKey, Value: c.text})
+	b.text = append(b.text[:0], b.sourcePrefix...)
+	b.text = strconv.AppendInt(b.text, m.sourceOffset, 10)
+	b.headers = append(b.headers[:0], record.Header{Key: sourceKey, Value: b.text})
 	switch next.Kind() {
 	case state.Routed: // a routed record needs no further header
 	case state.Check: // the lane notes the record, because the wait for an answer begins once the check is written
-		c.headers = append(c.headers, record.Header{Key: checkKey, Value: strconv.AppendInt(nil, int64(next.CheckCount()), 10)})
+		b.headers = append(b.headers, record.Header{Key: checkKey, Value: strconv.AppendInt(nil, int64(next.CheckCount()), 10)})
 		h, _ := header.Parse(m.Record) // the headers were validated when the relay first read the record
 		d.lane.built.checks = append(d.lane.built.checks, checkedMessage{state.IDOf(h.ID), m.sourceOffset})
 	default: // a record for the failed topic
-		c.headers = append(c.headers, record.Header{Key: errorKey, Value: []byte(next.Kind().ErrorName())})
-		if topic, ok := c.queues.TargetAtFault(next); ok {
-			c.headers = append(c.headers, record.Header{Key: targetKey, Value: []byte(topic)})
+		b.headers = append(b.headers, record.Header{Key: errorKey, Value: []byte(next.Kind().ErrorName())})
+		if topic, ok := b.queues.TargetAtFault(next); ok {
+			b.headers = append(b.headers, record.Header{Key: targetKey, Value: []byte(topic)})
 		}
 	}
-	keepsHeader := header.Copied
-	d.builder.AppendCopy(nowMS, &m.Record, keepsHeader, c.headers...)
+	d.builder.AppendCopy(nowMS, &m.Record, header.IsKept, b.headers...)
 }

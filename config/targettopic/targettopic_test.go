@@ -1,4 +1,4 @@
-package copytopic
+package targettopic
 
 import (
 	"maps"

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/config/copytopic"
+	"github.com/gracchus-mq/gracchus/config/targettopic"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -18,7 +18,7 @@ import (
 // settings of each named topic, as far as the user may see them. missing is true for the topics that do not exist.
 func DescribeDurability(
 	ctx context.Context, from kmsg.Requestor, names []string,
-) (found map[string]copytopic.Topic, missing map[string]bool, err error) {
+) (found map[string]targettopic.Topic, missing map[string]bool, err error) {
 	if len(names) == 0 {
 		return nil, nil, nil
 	}
@@ -26,12 +26,12 @@ func DescribeDurability(
 	if err != nil {
 		return nil, nil, err
 	}
-	described, _ := describeTopics(ctx, from, names, copytopic.Names()...) // after an error, some settings stay unknown
+	described, _ := describeTopics(ctx, from, names, targettopic.Names()...) // after an error, some settings stay unknown
 	missing = map[string]bool{}
-	found = map[string]copytopic.Topic{}
+	found = map[string]targettopic.Topic{}
 	for _, t := range resp.Topics {
 		name := text.OrEmpty(t.Topic)
-		topic := copytopic.Topic{Settings: valuesOf(described[name]), Overrides: map[string]string{}}
+		topic := targettopic.Topic{Settings: valuesOf(described[name]), Overrides: map[string]string{}}
 		for _, p := range t.Partitions { // take the lowest number, because a partition has more replicas during a reassignment
 			if topic.Replicas == 0 || len(p.Replicas) < topic.Replicas {
 				topic.Replicas = len(p.Replicas)
@@ -63,7 +63,7 @@ func AddLetterSafety(ctx context.Context, from kmsg.Requestor, queues []diagnose
 	found, _, _ := DescribeDurability(ctx, from, slices.Compact(names))
 	for i := range queues {
 		q := &queues[i]
-		required := copytopic.Strongest(found, q.Topics()) // the safest value of each setting among the queue's topics
-		q.DeadLetterTopicLacks = copytopic.LacksSafety(required, found[q.DeadLetterTopic])
+		required := targettopic.Strongest(found, q.Topics()) // the safest value of each setting among the queue's topics
+		q.DeadLetterTopicLacks = targettopic.LacksSafety(required, found[q.DeadLetterTopic])
 	}
 }

@@ -1,12 +1,12 @@
 package state
 
-// copyCounts counts, for each record of a relay partition, in how many queues it still waits. A record is queued once for each
+// queueCounts counts, for each record of a relay partition, in how many queues it still waits. A record is queued once for each
 // route that it matches. It is identified by its location.
 //
 // Queued records usually come and go in the order of the log, so most calls are for a location near the previous one. The
 // counts of groupSize neighbouring locations therefore form a group, which is one entry of the map. The group that was used
 // last, the "current" one, is kept outside the map. Most calls then need no map access.
-type copyCounts struct {
+type queueCounts struct {
 	groups map[int64]countGroup // by location / groupSize
 	peak   int                  // the largest len(groups) so far
 
@@ -23,10 +23,10 @@ type countGroup [groupSize]uint16
 const groupSize = 8
 
 // get returns the count of a location, which is 0 if it is in no queue.
-func (c *copyCounts) get(location int64) uint16 { return *c.at(location) }
+func (c *queueCounts) get(location int64) uint16 { return *c.at(location) }
 
 // at returns a pointer to the count of a location. The pointer is valid until the next call.
-func (c *copyCounts) at(location int64) *uint16 {
+func (c *queueCounts) at(location int64) *uint16 {
 	if key := location / groupSize; key != c.key {
 		c.switchTo(key)
 	}
@@ -34,7 +34,7 @@ func (c *copyCounts) at(location int64) *uint16 {
 }
 
 // switchTo writes the current group back to the map, and makes another group the current one.
-func (c *copyCounts) switchTo(key int64) {
+func (c *queueCounts) switchTo(key int64) {
 	if c.group == (countGroup{}) { // all counts are 0
 		delete(c.groups, c.key)
 	} else {
@@ -46,7 +46,7 @@ func (c *copyCounts) switchTo(key int64) {
 }
 
 // add counts an entry of a queue, and reports whether it is the first one for its location.
-func (c *copyCounts) add(location int64) (first bool) {
+func (c *queueCounts) add(location int64) (first bool) {
 	n := c.at(location)
 	*n++
 	if *n == 1 {
@@ -56,7 +56,7 @@ func (c *copyCounts) add(location int64) (first bool) {
 }
 
 // remove reverses an add, and reports whether that was the last entry for its location.
-func (c *copyCounts) remove(location int64) (last bool) {
+func (c *queueCounts) remove(location int64) (last bool) {
 	n := c.at(location)
 	*n--
 	if *n > 0 {

@@ -1,6 +1,6 @@
-// Package copytopic says which settings a topic needs if the broker forwards the records of another topic, its source, to it.
+// Package targettopic says which settings a topic needs if the broker forwards the records of another topic, its source, to it.
 // An example is a dead letter topic. Such a topic must take every record that its source has accepted, and keep it as safely.
-package copytopic
+package targettopic
 
 import (
 	"fmt"
