@@ -174,8 +174,8 @@ func readTierOffsets(ctx context.Context, leader kmsg.Requestor, led map[string]
 		}
 	}
 	starts, err := ListOffsets(ctx, leader, wanted, EarliestLocal, ReadUncommitted)
-	// copied has the highest offsets in remote storage. An error is ignored, because older brokers know only EarliestLocal.
-	copied, _ := ListOffsets(ctx, leader, wanted, LatestTiered, ReadUncommitted)
+	// uploaded has the highest offsets in remote storage. An error is ignored, because older brokers know only EarliestLocal.
+	uploaded, _ := ListOffsets(ctx, leader, wanted, LatestTiered, ReadUncommitted)
 	for name, partitions := range led {
 		for _, p := range partitions {
 			start, found := starts[name][p.ID()]
@@ -185,7 +185,7 @@ func readTierOffsets(ctx context.Context, leader kmsg.Requestor, led map[string]
 			}
 			p.State = diagnose.TierOffsetsOnly
 			p.LocalStart = start
-			if offset, found := copied[name][p.ID()]; found {
+			if offset, found := uploaded[name][p.ID()]; found {
 				p.Copied = offset
 			}
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 )
 
-// useTieredBroker starts a broker that copies and removes segments at once.
+// useTieredBroker starts a broker that uploads and removes segments at once.
 func useTieredBroker(t *testing.T, properties ...string) {
 	t.Helper()
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")

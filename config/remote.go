@@ -51,9 +51,9 @@ func remoteOf(v values, given map[string]string) (*remoteconfig.Config, error) {
 	}
 	c := &remoteconfig.Config{
 		TaskInterval: v.millis(taskIntervalProperty),
-		Copiers:      remotePoolOf(v, copiersProperty),
+		Uploaders:    remotePoolOf(v, uploadersProperty),
 		Expirers:     remotePoolOf(v, expirersProperty),
-		CopyQuota:    remoteconfig.Quota{BytesPerSecond: v.int64("remote.log.manager.copy.max.bytes.per.second")},
+		UploadQuota:  remoteconfig.Quota{BytesPerSecond: v.int64("remote.log.manager.copy.max.bytes.per.second")},
 		FetchQuota:   fetchQuotaOf(v),
 		FetchWait:    v.millis("remote.fetch.max.wait.ms"),
 		MemoryBytes:  v.int64(remoteMemoryProperty),
@@ -62,7 +62,7 @@ func remoteOf(v values, given map[string]string) (*remoteconfig.Config, error) {
 	// The default number of parallel uploads can be raised for a large host, so record whether the operator has chosen the
 	// number.
 	_, generalPoolGiven := given[generalPoolProperty]
-	c.CopiersGiven = generalPoolGiven || v.int32(copiersProperty) != sameAsGeneralPool
+	c.UploadersGiven = generalPoolGiven || v.int32(uploadersProperty) != sameAsGeneralPool
 	if c.Store, err = remoteStoreOf(rsm); err != nil {
 		return nil, err
 	}
@@ -96,7 +96,7 @@ func checkRemoteValues(v values) error {
 			return wrongValue(name, "", "a prefix such as "+brokerTable.byName[name].value)
 		}
 	}
-	for _, name := range []string{copiersProperty, expirersProperty} {
+	for _, name := range []string{uploadersProperty, expirersProperty} {
 		if remotePoolOf(v, name) < 1 {
 			return wrongValue(name, v.string(name), "a whole number from 1, or -1")
 		}

@@ -67,9 +67,9 @@ func TestRemoteOfPlugin(t *testing.T) {
 			KeyPairID: "a.1", KeyPairs: map[string]remoteconfig.KeyPair{"a.1": {PublicKeyFile: "/pub", PrivateKeyFile: "/priv"}}, UploadBytesPerSecond: 2 << 20,
 		},
 		Metadata:     remoteconfig.Metadata{Partitions: 50, Replicas: 2, RetentionMS: -1, Wait: 2 * time.Minute},
-		TaskInterval: 30 * time.Second, Copiers: 2, CopiersGiven: true, Expirers: 4, FetchWait: 500 * time.Millisecond, MemoryBytes: 32 << 20, UploadAfter: time.Minute,
-		CopyQuota:  remoteconfig.Quota{BytesPerSecond: 7},
-		FetchQuota: remoteconfig.Quota{BytesPerSecond: math.MaxInt64, Samples: 11, SampleTime: time.Second},
+		TaskInterval: 30 * time.Second, Uploaders: 2, UploadersGiven: true, Expirers: 4, FetchWait: 500 * time.Millisecond, MemoryBytes: 32 << 20, UploadAfter: time.Minute,
+		UploadQuota: remoteconfig.Quota{BytesPerSecond: 7},
+		FetchQuota:  remoteconfig.Quota{BytesPerSecond: math.MaxInt64, Samples: 11, SampleTime: time.Second},
 	}
 	check := func(s *Settings, r Report) {
 		t.Helper()
@@ -239,7 +239,7 @@ func TestRemoteDynamic(t *testing.T) {
 	if len(refused) != 1 || !errors.Is(refused["rsm.config.storage.s3.region"], remoteconfig.ErrOnlyInFile) {
 		t.Errorf("refused: %v", refused)
 	}
-	if r := s.Broker().Remote; r.FetchWait != 7*time.Millisecond || r.CopyQuota.BytesPerSecond != 8 || r.FetchQuota.BytesPerSecond != 9 || r.Store.S3.Region != "" {
+	if r := s.Broker().Remote; r.FetchWait != 7*time.Millisecond || r.UploadQuota.BytesPerSecond != 8 || r.FetchQuota.BytesPerSecond != 9 || r.Store.S3.Region != "" {
 		t.Errorf("the settings are %+v", r)
 	}
 }

@@ -15,7 +15,7 @@ const (
 	metadataPluginProperty = "remote.log.metadata.manager.class.name"
 	metadataPrefixProperty = "remote.log.metadata.manager.impl.prefix"
 	taskIntervalProperty   = "remote.log.manager.task.interval.ms"
-	copiersProperty        = "remote.log.manager.copier.thread.pool.size"
+	uploadersProperty      = "remote.log.manager.copier.thread.pool.size"
 	expirersProperty       = "remote.log.manager.expiration.thread.pool.size"
 
 	ownRemotePrefix      = "gracchus.remote."
@@ -50,7 +50,7 @@ var remoteProperties = []property{
 	{name: "remote.log.index.file.cache.total.size.bytes", kind: kindLong, value: "1073741824", valid: atLeast(1),
 		mode: clusterWide, status: noEffect,
 		doc: "Kafka keeps this many bytes of remote indexes on its disk. See gracchus.remote.memory.bytes."},
-	{name: copiersProperty, kind: kindInt, value: "-1",
+	{name: uploadersProperty, kind: kindInt, value: "-1",
 		doc: "The broker uploads this many segments at a time. -1 means remote.log.manager.thread.pool.size. " +
 			"If neither is set, a large machine has 10 for each 16 cores."},
 	{name: "remote.log.manager.copy.max.bytes.per.second", kind: kindLong, value: noLimit, valid: atLeast(1), mode: clusterWide,

@@ -110,7 +110,7 @@ func (p *Partition) listOffsets(req ListOffsetsRequest, search timestampSearch) 
 		if lacksRemoteSegmentList := log.Tier.Enabled() && firstNotUploaded(log) < 0; lacksRemoteSegmentList {
 			return noListedOffset, fmt.Errorf("%v: the list of remote segments is not loaded: %w", p.tp, ErrNotLoaded)
 		}
-		return withEpoch(log, log.Tier.Copied()), nil
+		return withEpoch(log, log.Tier.Uploaded()), nil
 	case EarliestPendingUpload:
 		return withEpoch(log, firstNotUploaded(log)), nil
 	}
@@ -149,14 +149,14 @@ func withEpoch(log *commitlog.Log, offset int64) ListedOffset {
 // firstNotUploaded returns the first offset that is not in tiered storage. It is −1 if the log is not tiered, or has not
 // loaded the list of its remote segments yet.
 func firstNotUploaded(log *commitlog.Log) int64 {
-	copied := log.Tier.Copied()
+	uploaded := log.Tier.Uploaded()
 	if !log.Tier.Enabled() {
 		return -1
 	}
-	if copied < 0 && log.LocalStartOffset() > log.StartOffset() { // there are remote records, but their list is not loaded
+	if uploaded < 0 && log.LocalStartOffset() > log.StartOffset() { // there are remote records, but their list is not loaded
 		return -1
 	}
-	return max(copied+1, log.StartOffset())
+	return max(uploaded+1, log.StartOffset())
 }
 
 // OffsetsBefore serves ListOffsets version 0, which finds only the boundaries of segments. It returns those boundaries that the log

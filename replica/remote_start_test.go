@@ -22,12 +22,12 @@ import (
 // tieredLeader responds for a log from offset 5 to 100. Epoch 0 has the offsets below 50, and epoch 3 the others.
 type tieredLeader struct {
 	Peers
-	local, copied int64
+	local, uploaded int64
 }
 
 func (l tieredLeader) Send(_ context.Context, _ peer.Target, req kmsg.Request) (kmsg.Response, error) {
 	if req, ok := req.(*kmsg.ListOffsetsRequest); ok {
-		offset := map[int64]int64{Earliest: 5, EarliestLocal: l.local, LatestTiered: l.copied}[req.Topics[0].Partitions[0].Timestamp]
+		offset := map[int64]int64{Earliest: 5, EarliestLocal: l.local, LatestTiered: l.uploaded}[req.Topics[0].Partitions[0].Timestamp]
 		p := kmsg.ListOffsetsResponseTopicPartition{Offset: offset, LeaderEpoch: int32(offset / 50 * 3)}
 		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Partitions: []kmsg.ListOffsetsResponseTopicPartition{p}}}}, nil
 	}
@@ -59,10 +59,10 @@ func starterFor(leader tieredLeader, read RemoteStart) *remoteStarter {
 // The follower has not seen remote.storage.enable in any of these cases.
 func TestRemoteStart(t *testing.T) {
 	for name, c := range map[string]struct {
-		local, copied int64
-		read          RemoteStart
-		end           int64
-		err           string
+		local, uploaded int64
+		read            RemoteStart
+		end             int64
+		err             string
 	}{
 		"inside a segment":         {40, 79, twoSegments(50), 50, ""},
 		"at the start of an epoch": {50, 79, twoSegments(50), 50, ""},
@@ -74,7 +74,7 @@ func TestRemoteStart(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, r := newWorld(t).follows(3)
-			err := starterFor(tieredLeader{local: c.local, copied: c.copied}, c.read).run(t.Context(), p, r)
+			err := starterFor(tieredLeader{local: c.local, uploaded: c.uploaded}, c.read).run(t.Context(), p, r)
 			if r.log.EndOffset() != c.end || (err == nil) != (c.err == "") || !strings.Contains(fmt.Sprint(err), c.err) {
 				t.Fatalf("the log ends at %d, error %v; want %d and %q", r.log.EndOffset(), err, c.end, c.err)
 			}

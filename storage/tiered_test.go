@@ -18,7 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
-// tieredTopic keeps nothing on the disk that is copied.
+// tieredTopic keeps nothing on the disk that is uploaded.
 func tieredTopic() *config.Topic {
 	cfg := *smallTopic()
 	cfg.Delete, cfg.RemoteStorage, cfg.LocalRetentionMS, cfg.LocalRetentionBytes = true, true, -1, 0
@@ -148,7 +148,7 @@ func TestCrashAfterTieringIsSwitchedOn(t *testing.T) {
 	}
 	s.SetTopicConfig("t", tieredTopic())
 	check(start)
-	log.Tier.SetCopied(end-1, 0)
+	log.Tier.SetUploaded(end-1, 0)
 	retain()
 	check(end)
 }

@@ -19,7 +19,7 @@
 //
 //  1. It loads the table, and compares it with the log (reconcile.go). If the local log or its end was lost, it
 //     first makes the log continue after the records in the store (lost_log.go, short_log.go).
-//  2. It uploads the sealed segments below the last stable offset (copy.go). It slows down while producers need the broker
+//  2. It uploads the sealed segments below the last stable offset (uploader.go). It slows down while producers need the broker
 //     (pacer.go).
 //  3. It raises the log start offset for retention, and deletes the remote segments below it (expire.go).
 //

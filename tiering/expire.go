@@ -69,9 +69,9 @@ func (e *expirer) setLag(obsolete []*remote.Segment) {
 func describeLog(r *round) remote.Log {
 	backlog := r.log.Tier.Backlog() // the local segments that are not fully uploaded begin at the offset backlog.Base
 	return remote.Log{
-		Lineage:       r.log.Tier.Lineage(),
-		Start:         r.log.StartOffset(),
-		Copied:        min(r.log.Tier.Copied(), backlog.Base-1),
-		UncopiedBytes: backlog.UncopiedBytes,
+		Lineage:        r.log.Tier.Lineage(),
+		Start:          r.log.StartOffset(),
+		Uploaded:       min(r.log.Tier.Uploaded(), backlog.Base-1),
+		LocalOnlyBytes: backlog.LocalOnlyBytes,
 	}
 }

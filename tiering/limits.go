@@ -14,13 +14,13 @@ import (
 
 // Budgets reports how many uploads to remote storage run, and how many may run at once.
 func (m *Manager) Budgets() []budget.Usage {
-	return []budget.Usage{m.segmentStore.copiers.Usage("uploads")}
+	return []budget.Usage{m.segmentStore.uploaders.Usage("uploads")}
 }
 
-// copyQuota applies remote.log.manager.copy.max.bytes.per.second. An upload begins when the previous one would have ended
+// uploadQuota applies remote.log.manager.copy.max.bytes.per.second. An upload begins when the previous one would have ended
 // at that rate. For example, at 10 MB/s the upload after a segment of 1,000 MB begins 100 s later. A quota that counts bytes in
 // windows of a few seconds would forget such a segment too early.
-type copyQuota struct {
+type uploadQuota struct {
 	settings func() *remoteconfig.Config
 	pauses   metrics.Histogram // how long the quota has delayed uploads, in ns
 
@@ -30,12 +30,12 @@ type copyQuota struct {
 	beganAt time.Time // when the last upload began
 }
 
-func newCopyQuota(settings func() *remoteconfig.Config) *copyQuota {
-	return &copyQuota{settings: settings, lock: budget.NewSlots(1)}
+func newUploadQuota(settings func() *remoteconfig.Config) *uploadQuota {
+	return &uploadQuota{settings: settings, lock: budget.NewSlots(1)}
 }
 
 // take waits until an upload of this many bytes may begin. It holds the lock meanwhile, so further uploads wait behind it.
-func (q *copyQuota) take(ctx context.Context, bytes int) error {
+func (q *uploadQuota) take(ctx context.Context, bytes int) error {
 	asked := time.Now()
 	if err := q.lock.Acquire(ctx); err != nil {
 		return err
@@ -55,8 +55,8 @@ func (q *copyQuota) take(ctx context.Context, bytes int) error {
 }
 
 // wait returns the time until the next upload may begin. It is not positive if the upload may begin now.
-func (q *copyQuota) wait() time.Duration {
-	limit := cmp.Or(q.settings().CopyQuota.BytesPerSecond, quota.NoReplicationLimit) // 0 becomes the largest int64
-	timeAtLimit := time.Duration(int64(q.bytes) * int64(time.Second) / limit)        // how long the last upload takes at that rate
+func (q *uploadQuota) wait() time.Duration {
+	limit := cmp.Or(q.settings().UploadQuota.BytesPerSecond, quota.NoReplicationLimit) // 0 becomes the largest int64
+	timeAtLimit := time.Duration(int64(q.bytes) * int64(time.Second) / limit)          // how long the last upload takes at that rate
 	return timeAtLimit - time.Since(q.beganAt)
 }

@@ -15,15 +15,15 @@ import (
 type topicMetric int
 
 const (
-	copyBytes topicMetric = iota
-	copyRequests
-	copyErrors
+	uploadBytes topicMetric = iota
+	uploadRequests
+	uploadErrors
 	deleteRequests
 	deleteErrors
 	stateRequests
 	stateErrors
-	copyLagBytes // the first gauge
-	copyLagSegments
+	uploadLagBytes // the first gauge
+	uploadLagSegments
 	deleteLagBytes
 	deleteLagSegments
 	sizeBytes
@@ -35,15 +35,15 @@ const (
 const familyPrefix = "kafka_server_brokertopicmetrics_"
 
 var families = [topicMetrics]struct{ name, help string }{
-	copyBytes:         {"remotecopybytes_total", "Bytes of segments that were copied to tiered storage."},
-	copyRequests:      {"remotecopyrequests_total", "Attempts to copy a segment to tiered storage."},
-	copyErrors:        {"remotecopyerrors_total", "Failed attempts to copy a segment."},
+	uploadBytes:       {"remotecopybytes_total", "Bytes of segments that were copied to tiered storage."},
+	uploadRequests:    {"remotecopyrequests_total", "Attempts to copy a segment to tiered storage."},
+	uploadErrors:      {"remotecopyerrors_total", "Failed attempts to copy a segment."},
 	deleteRequests:    {"remotedeleterequests_total", "Attempts to delete a remote segment."},
 	deleteErrors:      {"remotedeleteerrors_total", "Failed attempts to delete a remote segment."},
 	stateRequests:     {"buildremotelogauxstaterequests_total", "Attempts of followers to take their state from a remote segment."},
 	stateErrors:       {"buildremotelogauxstateerrors_total", "Failed attempts of followers to take their state from a remote segment."},
-	copyLagBytes:      {"remotecopylagbytes", "Bytes of sealed segments that have no copy yet."},
-	copyLagSegments:   {"remotecopylagsegments", "Sealed segments that have no copy yet."},
+	uploadLagBytes:    {"remotecopylagbytes", "Bytes of sealed segments that have no copy yet."},
+	uploadLagSegments: {"remotecopylagsegments", "Sealed segments that have no copy yet."},
 	deleteLagBytes:    {"remotedeletelagbytes", "Bytes of remote segments that wait for their deletion."},
 	deleteLagSegments: {"remotedeletelagsegments", "Remote segments that wait for their deletion."},
 	sizeBytes:         {"remotelogsizebytes", "Bytes of remote segments, before compression."},
@@ -93,8 +93,8 @@ func (s *stats) snapshot(exists func(topic string) bool) (topics map[string]topi
 func (t *task) gauges() topicValues {
 	s, _ := t.status()
 	return topicValues{
-		copyLagBytes:      s.BehindBytes,
-		copyLagSegments:   s.BehindSegments,
+		uploadLagBytes:    s.BehindBytes,
+		uploadLagSegments: s.BehindSegments,
 		sizeBytes:         s.RemoteBytes,
 		metadataCount:     s.RemoteSegments,
 		deleteLagBytes:    t.expirer.lagBytes.Load(),
@@ -129,7 +129,7 @@ func (m *Manager) WriteMetrics(w *metrics.Writer) {
 	names := slices.Sorted(maps.Keys(topics))
 	for metric := range topicMetrics {
 		kind := metrics.CounterKind
-		if metric >= copyLagBytes {
+		if metric >= uploadLagBytes {
 			kind = metrics.GaugeKind
 		}
 		unit := int64(1)
@@ -144,7 +144,7 @@ func (m *Manager) WriteMetrics(w *metrics.Writer) {
 	}
 	w.Family("kafka_log_remote_remotelogmanager_remotelogmanagertasksavgidlepercent", metrics.GaugeKind,
 		"Unused part of the uploads that may run at a time, from 0 to 1.")
-	w.Float(1 - float64(m.segmentStore.copiers.Used())/float64(m.segmentStore.copiers.Size()))
+	w.Float(1 - float64(m.segmentStore.uploaders.Used())/float64(m.segmentStore.uploaders.Size()))
 	pauses := m.segmentStore.quota.pauses.Recent()
 	w.Family("kafka_server_remotelogmanager_remote_copy_throttle_time_avg", metrics.GaugeKind, "Mean pause of uploads for the quota, in ms.")
 	w.Float(pauses.Mean() / float64(time.Millisecond))

@@ -14,19 +14,19 @@ var uploadRule = pacing.Rule{StepTime: 100 * time.Microsecond, MinPause: 700 * t
 
 // uploadPause returns the function that the upload of a segment calls between its steps (see bucket.WithPause). The function
 // sleeps while producers are active, so that the upload delays them less. endOffset returns the log end offset of the
-// partition. copiers is the semaphore that limits concurrent uploads.
+// partition. uploaders is the semaphore that limits concurrent uploads.
 //
 // A segment stays on the disk until it is uploaded, so the pauses could let the disk fill up. The upload therefore does not
-// pause while all slots of copiers are in use, or once the partition has grown by a quarter of the segment's offsets.
+// pause while all slots of uploaders are in use, or once the partition has grown by a quarter of the segment's offsets.
 func uploadPause(
-	ctx context.Context, s *remote.Segment, endOffset func() int64, copiers *budget.Slots, producers *pacing.Producers,
+	ctx context.Context, s *remote.Segment, endOffset func() int64, uploaders *budget.Slots, producers *pacing.Producers,
 ) func() {
 	var pacer pacing.Pacer
 	segmentOffsets := s.End + 1 - s.Start
 	hurryAt := endOffset() + segmentOffsets/4
 	resumedAt := time.Now().Add(-uploadRule.StepTime) // as if one step were done, so that the first call pauses
 	return func() {
-		if copiers.Used() < copiers.Size() && endOffset() < hurryAt {
+		if uploaders.Used() < uploaders.Size() && endOffset() < hurryAt {
 			pacer.GiveWay(ctx, producers, &uploadRule, pacing.Work{Took: time.Since(resumedAt)})
 			resumedAt = time.Now()
 		}

@@ -14,23 +14,23 @@ func TestPacer(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		producers bool
-		copiers   int
+		uploaders int
 		growth    int64
 		want      time.Duration
 	}{
 		{"producers", true, 2, 24, uploadRule.MinPause},
 		{"no producers", false, 2, 0, 0},
-		{"all copiers are busy", true, 1, 0, 0},
+		{"all uploaders are busy", true, 1, 0, 0},
 		{"the partition grows fast", true, 2, 25, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			end, copiers := int64(500), budget.NewSlots(c.copiers)
-			copiers.Take()
+			end, uploaders := int64(500), budget.NewSlots(c.uploaders)
+			uploaders.Take()
 			var producers pacing.Producers
 			if c.producers {
 				producers.Note()
 			}
-			pause := uploadPause(t.Context(), &remote.Segment{Start: 100, End: 199}, func() int64 { return end }, copiers, &producers)
+			pause := uploadPause(t.Context(), &remote.Segment{Start: 100, End: 199}, func() int64 { return end }, uploaders, &producers)
 			end += c.growth
 			for range 2 {
 				began := time.Now()

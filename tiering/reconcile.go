@@ -71,7 +71,7 @@ func (rec *reconciler) run(ctx context.Context, r *round) error {
 		return err
 	}
 	// The table and the lineage may have grown. Tell the log how far it is uploaded now, and look for gaps once more.
-	r.updateCopied()
+	r.updateUploaded()
 	raiseErr := raiseStartPastDeleted(r)
 	gapErr := rec.checkGaps(r)
 	return errors.Join(raiseErr, gapErr)

@@ -35,12 +35,12 @@ type round struct {
 	applyRetentionDuring func(ctx context.Context, wait func(context.Context) error) error
 }
 
-// updateCopied tells the log up to which offset the remote store has its records, so that local retention may delete them.
-func (r *round) updateCopied() {
+// updateUploaded tells the log up to which offset the remote store has its records, so that local retention may delete them.
+func (r *round) updateUploaded() {
 	lineage := r.log.Tier.Lineage()
-	copied := r.table.Copied(lineage, r.log.LocalStartOffset())
-	epoch, _ := lineage.EpochAt(copied)
-	r.log.Tier.SetCopied(copied, epoch)
+	uploaded := r.table.Uploaded(lineage, r.log.LocalStartOffset())
+	epoch, _ := lineage.EpochAt(uploaded)
+	r.log.Tier.SetUploaded(uploaded, epoch)
 }
 
 // raiseStart raises a leader's log start offset, but not above the high watermark. reason goes into the log message.

@@ -40,10 +40,10 @@ type segmentStore struct {
 
 	electionWait time.Duration // Config.ElectionWait
 
-	copiers, expirers, searches *budget.Slots // limit the concurrent uploads, deletions and searches of the store
-	quota                       *copyQuota
-	producers                   *pacing.Producers
-	stats                       *stats
+	uploaders, expirers, searches *budget.Slots // limit the concurrent uploads, deletions and searches of the store
+	quota                         *uploadQuota
+	producers                     *pacing.Producers
+	stats                         *stats
 }
 
 func newSegmentStore(cfg Config) *segmentStore {
@@ -54,10 +54,10 @@ func newSegmentStore(cfg Config) *segmentStore {
 		objects:   cfg.Store,
 		catalog:   cfg.Catalog,
 		logger:    cfg.Logger,
-		copiers:   budget.NewSlots(cfg.Uploads),
+		uploaders: budget.NewSlots(cfg.Uploads),
 		expirers:  budget.NewSlots(settings.Expirers),
 		searches:  budget.NewSlots(parallelSearches),
-		quota:     newCopyQuota(cfg.Settings),
+		quota:     newUploadQuota(cfg.Settings),
 		producers: cfg.Producers,
 		stats:     newStats(),
 
@@ -72,9 +72,9 @@ func (s *segmentStore) upload(ctx context.Context, segment *remote.Segment, file
 	if err == nil {
 		custom, err = s.objects.Upload(ctx, segment, files)
 	}
-	s.stats.countRequest(ctx, segment.Partition.Topic, copyRequests, copyErrors, err)
+	s.stats.countRequest(ctx, segment.Partition.Topic, uploadRequests, uploadErrors, err)
 	if err == nil {
-		s.stats.count(segment.Partition.Topic, copyBytes, int64(segment.Size))
+		s.stats.count(segment.Partition.Topic, uploadBytes, int64(segment.Size))
 	}
 	return custom, err
 }

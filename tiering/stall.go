@@ -14,9 +14,9 @@ const stallTime = time.Minute
 // normally uploaded only when all its records are committed. But the followers may be stuck because their disks are full, and
 // they can delete only uploaded records. So after a stall, the leader uploads the committed part of the segment.
 type stall struct {
-	end    int64     // the log end offset when the measurement began
-	since  time.Time // when the measurement began, or the last partial upload ended
-	copies int       // partial uploads so far; each doubles the wait, because the next one uploads the same records again
+	end     int64     // the log end offset when the measurement began
+	since   time.Time // when the measurement began, or the last partial upload ended
+	uploads int       // partial uploads so far; each doubles the wait, because the next one uploads the same records again
 }
 
 // lasts reports whether some records have been uncommitted for too long. end is the log end offset.
@@ -24,12 +24,12 @@ func (s *stall) lasts(highWatermark, end int64, now time.Time) bool {
 	if highWatermark >= s.end { // all records of the last measurement are committed, so a new one begins
 		*s = stall{end: end, since: now}
 	}
-	wait := backoff.Policy{First: stallTime, Max: math.MaxInt64}.After(s.copies + 1) // stallTime, doubled s.copies times
+	wait := backoff.Policy{First: stallTime, Max: math.MaxInt64}.After(s.uploads + 1) // stallTime, doubled s.uploads times
 	return now.Sub(s.since) >= wait
 }
 
-// noteCopy records that a part of a segment was uploaded.
-func (s *stall) noteCopy(now time.Time) {
+// noteUpload records that a part of a segment was uploaded.
+func (s *stall) noteUpload(now time.Time) {
 	s.since = now
-	s.copies++
+	s.uploads++
 }

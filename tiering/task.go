@@ -56,7 +56,7 @@ type task struct {
 	continuer   continuer
 	storedEnd   int64 // where the records in the store end, if a short log has searched it without the table
 	reconciler  reconciler
-	copier      copier
+	uploader    uploader
 	lateUploads lateUploads
 }
 
@@ -133,10 +133,10 @@ func (t *task) runRound(ctx context.Context) (more bool) {
 	if r.log.Tier.LacksEpochs() { // an upload needs all leader epochs of the log
 		return false
 	}
-	moreCopies, err := t.copier.run(ctx, r)
+	moreUploads, err := t.uploader.run(ctx, r)
 	t.report(tierstatus.Copy, err)
 	moreDeletions := t.expire(ctx, r)
-	return moreDeletions || moreCopies
+	return moreDeletions || moreUploads
 }
 
 // continueLostLog lets the log continue after the remote records. If the round could not begin, the status shows loadErr as the
@@ -156,7 +156,7 @@ func (t *task) continueLostLog(ctx context.Context, r *round, loadErr error) (ok
 func (t *task) compareWithTable(ctx context.Context, r *round) error {
 	// Remote records are found by their leader epochs, so the log needs an epoch for each of its offsets.
 	epochsErr := localError(r.log.Tier.CompleteEpochs())
-	r.updateCopied()
+	r.updateUploaded()
 	if t.leads {
 		return errors.Join(epochsErr, t.reconciler.run(ctx, r))
 	}
@@ -168,13 +168,13 @@ func (t *task) expire(ctx context.Context, r *round) (more bool) {
 	if !t.reconciler.allowsRetention() { // with an incomplete table, retention would give up records that are still in the store
 		return false
 	}
-	sparedSegment := t.copier.failedUpload // the copier deletes this segment itself
+	sparedSegment := t.uploader.failedUpload // the uploader deletes this segment itself
 	more, err := t.expirer.run(ctx, r, sparedSegment)
 	t.report(tierstatus.Delete, err)
 	return more
 }
 
-// expireWhileWaiting applies retention periodically while wait runs, and returns the error of wait. The copier needs that because an
+// expireWhileWaiting applies retention periodically while wait runs, and returns the error of wait. The uploader needs that because an
 // upload can wait hours for its turn or for the quota. Retention is skipped if the round's log or table has been replaced, as after a
 // move between log directories or a loss of metadata.
 func (t *task) expireWhileWaiting(ctx context.Context, r *round, wait func(context.Context) error) error {
@@ -214,7 +214,7 @@ func (t *task) beginRound(ctx context.Context) (*round, error) {
 		replicas:     t.replicas,
 		lateUploads:  t.lateUploads,
 	}
-	// Let the copier, which cannot reach the task, apply retention while an upload waits.
+	// Let the uploader, which cannot reach the task, apply retention while an upload waits.
 	r.applyRetentionDuring = func(ctx context.Context, wait func(context.Context) error) error {
 		return t.expireWhileWaiting(ctx, r, wait)
 	}

@@ -15,16 +15,16 @@ import (
 
 // This file uploads one segment of a leader's log.
 
-// copyNext uploads the first segment that is not uploaded yet. If whole is false, it uploads only the segment's part below the
+// uploadNext uploads the first segment that is not uploaded yet. If whole is false, it uploads only the segment's part below the
 // last stable offset.
-func (c *copier) copyNext(ctx context.Context, r *round, whole bool) (copied bool, err error) {
+func (u *uploader) uploadNext(ctx context.Context, r *round, whole bool) (uploaded bool, err error) {
 	// Wait for one of the broker's slots for uploads. That can take hours, and retention must go on meanwhile.
-	if err := r.applyRetentionDuring(ctx, r.segmentStore.copiers.Acquire); err != nil {
+	if err := r.applyRetentionDuring(ctx, r.segmentStore.uploaders.Acquire); err != nil {
 		return false, err
 	}
-	defer r.segmentStore.copiers.Release()
+	defer r.segmentStore.uploaders.Release()
 
-	from := r.log.Tier.Copied() + 1
+	from := r.log.Tier.Uploaded() + 1
 	var files *commitlog.SealedFiles
 	if whole {
 		files, err = r.log.Tier.Open(from)
@@ -36,7 +36,7 @@ func (c *copier) copyNext(ctx context.Context, r *round, whole bool) (copied boo
 	}
 	defer files.Release()
 	if err := checkStore(ctx, r); err != nil {
-		r.segmentStore.stats.countRequest(ctx, r.role.id.Topic, copyRequests, copyErrors, err)
+		r.segmentStore.stats.countRequest(ctx, r.role.id.Topic, uploadRequests, uploadErrors, err)
 		return false, err
 	}
 	awaitQuota := func(ctx context.Context) error { return r.segmentStore.quota.take(ctx, int(files.Log.Size())) }
@@ -47,15 +47,15 @@ func (c *copier) copyNext(ctx context.Context, r *round, whole bool) (copied boo
 	if s == nil { // the records were deleted during the wait, or err says why they cannot be described
 		return false, err
 	}
-	yieldToProducers := uploadPause(ctx, s, r.log.EndOffset, r.segmentStore.copiers, r.segmentStore.producers)
+	yieldToProducers := uploadPause(ctx, s, r.log.EndOffset, r.segmentStore.uploaders, r.segmentStore.producers)
 	// Local retention deletes the segment on all replicas once it is uploaded, so the remote segment must be intact.
 	if err := files.Verify(yieldToProducers); err != nil {
 		return false, localError(err)
 	}
-	if err := c.upload(bucket.WithPause(ctx, yieldToProducers), r, s, files); err != nil {
+	if err := u.upload(bucket.WithPause(ctx, yieldToProducers), r, s, files); err != nil {
 		return false, err
 	}
-	err = c.finishUpload(ctx, r)
+	err = u.finishUpload(ctx, r)
 	return err == nil, err
 }
 
@@ -65,7 +65,7 @@ func (c *copier) copyNext(ctx context.Context, r *round, whole bool) (copied boo
 func checkStore(ctx context.Context, r *round) (missing error) {
 	start := r.log.StartOffset()
 	lineage := r.log.Tier.Lineage()
-	for _, offset := range []int64{r.log.Tier.Copied(), start} {
+	for _, offset := range []int64{r.log.Tier.Uploaded(), start} {
 		s, _ := r.table.Find(lineage, offset)
 		if s == nil || offset < start {
 			continue // no remote segment has this offset, or its records are deleted
@@ -78,7 +78,7 @@ func checkStore(ctx context.Context, r *round) (missing error) {
 			return nil // the manifest cannot be read, but it exists, so this is the right store
 		case errors.Is(err, bucket.ErrNotFound):
 			missing = fmt.Errorf("the store lacks the partition's earlier segments; "+
-				"check its URL or mount, or delete the records before offset %d: %w", r.log.Tier.Copied()+1, err)
+				"check its URL or mount, or delete the records before offset %d: %w", r.log.Tier.Uploaded()+1, err)
 		default:
 			return err
 		}
@@ -112,8 +112,8 @@ func describe(r *round, files *commitlog.SealedFiles) (*remote.Segment, error) {
 	return s, nil
 }
 
-// upload stores the files of the segment s. Depending on the result, s becomes c.storedUpload or c.failedUpload.
-func (c *copier) upload(ctx context.Context, r *round, s *remote.Segment, files *commitlog.SealedFiles) error {
+// upload stores the files of the segment s. Depending on the result, s becomes u.storedUpload or u.failedUpload.
+func (u *uploader) upload(ctx context.Context, r *round, s *remote.Segment, files *commitlog.SealedFiles) error {
 	custom, err := r.segmentStore.upload(ctx, s, objects.Files{
 		Log:         files.Log,
 		OffsetIndex: files.OffsetIndex,
@@ -124,29 +124,29 @@ func (c *copier) upload(ctx context.Context, r *round, s *remote.Segment, files 
 	})
 	s.Custom = custom
 	if err != nil {
-		c.failedUpload = s
-		c.backoff.recordFailure(err)
+		u.failedUpload = s
+		u.backoff.recordFailure(err)
 		return err
 	}
-	c.storedUpload = s
-	c.backoff.recordSuccess(s.End)
+	u.storedUpload = s
+	u.backoff.recordSuccess(s.End)
 	return nil
 }
 
-// finishUpload sets the state of c.storedUpload to CopyFinished, and lets local retention delete the local segment.
-func (c *copier) finishUpload(ctx context.Context, r *round) error {
+// finishUpload sets the state of u.storedUpload to CopyFinished, and lets local retention delete the local segment.
+func (u *uploader) finishUpload(ctx context.Context, r *round) error {
 	// currentLog fails if this broker no longer leads. As a follower, it could have truncated the file during the upload.
 	if _, err := r.role.currentLog(); err != nil {
 		return err
 	}
-	s := c.storedUpload
+	s := u.storedUpload
 	if err := r.segmentStore.setState(ctx, remote.CopyFinished, s); err != nil {
 		return err
 	}
-	c.storedUpload = nil
-	c.finishedUpload = s
-	r.updateCopied()
-	if err := c.detectVanishedUpload(r); err != nil {
+	u.storedUpload = nil
+	u.finishedUpload = s
+	r.updateUploaded()
+	if err := u.detectVanishedUpload(r); err != nil {
 		return err
 	}
 	r.segmentStore.logger.Info("copied a segment to tiered storage",

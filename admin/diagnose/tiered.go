@@ -14,7 +14,7 @@ import (
 
 // TieredTopics finds what keeps leaders from uploading, reading and deleting remote segments.
 func TieredTopics(topics []TieredTopic, now time.Time) []Problem {
-	problems := append(tierFailures(topics, now), lateCopies(topics, now)...)
+	problems := append(tierFailures(topics, now), lateUploads(topics, now)...)
 	Sort(problems)
 	return problems
 }
@@ -110,8 +110,8 @@ func tierFailures(topics []TieredTopic, now time.Time) []Problem {
 	})
 }
 
-// lateCopies finds segments that have waited long for their upload, although no upload fails.
-func lateCopies(topics []TieredTopic, now time.Time) []Problem {
+// lateUploads finds segments that have waited long for their upload, although no upload fails.
+func lateUploads(topics []TieredTopic, now time.Time) []Problem {
 	// p.Unstable means that the oldest waiting segment cannot be uploaded yet, because it has an open transaction or
 	// unreplicated records. Such partitions get a problem of their own, so p.Unstable is the key of these three variables.
 	var found causes[bool]

@@ -130,9 +130,9 @@ func (p *TieredPartition) LogBytes() int64 {
 	if localRecords <= 0 {
 		return p.RemoteBytes
 	}
-	firstUncopied := p.Copied + 1 // Copied is the highest offset in the remote store
-	uncopiedRecords := min(max(p.End-firstUncopied, 0), localRecords)
-	return p.RemoteBytes + int64(float64(p.LocalBytes)*float64(uncopiedRecords)/float64(localRecords))
+	firstLocalOnly := p.Copied + 1 // Copied is the highest offset in the remote store
+	localOnlyRecords := min(max(p.End-firstLocalOnly, 0), localRecords)
+	return p.RemoteBytes + int64(float64(p.LocalBytes)*float64(localOnlyRecords)/float64(localRecords))
 }
 
 // TierTotal has the sums of tiered partitions in bytes. A sum is [Unknown] if no partition has a value.

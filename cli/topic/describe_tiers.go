@@ -19,13 +19,12 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 )
 
-// describedTiers says where the records of a partition with tiered storage are. A nil field, null in JSON, means unknown. In
-// the names of the fields, "Copied" means uploaded. The fields Behind* describe the segments that are rolled, but not uploaded
-// yet.
+// describedTiers says where the records of a partition with tiered storage are. A nil field, null in JSON, means unknown.
+// The fields Behind* describe the segments that are rolled, but not uploaded yet.
 type describedTiers struct {
 	State            string               `json:"state"`
 	LocalStartOffset *int64               `json:"localStartOffset"`
-	CopiedOffset     *int64               `json:"copiedOffset"` // also null if nothing is uploaded
+	UploadedOffset   *int64               `json:"copiedOffset"` // also null if nothing is uploaded
 	LocalBytes       *int64               `json:"localBytes"`
 	RemoteBytes      *int64               `json:"remoteBytes"`
 	RemoteSegments   *int64               `json:"remoteSegments"`
@@ -39,7 +38,7 @@ func newDescribedTiers(p diagnose.TieredPartition) *describedTiers {
 	return &describedTiers{
 		State:            p.State,
 		LocalStartOffset: output.Known(p.LocalStart),
-		CopiedOffset:     output.Known(p.Copied),
+		UploadedOffset:   output.Known(p.Copied),
 		LocalBytes:       output.Known(p.LocalBytes),
 		RemoteBytes:      output.Known(p.RemoteBytes),
 		RemoteSegments:   output.Known(p.RemoteSegments),
@@ -92,7 +91,7 @@ func (d *describedTiers) cells(forPeople bool) []any {
 		}
 		return text.Bytes(*n, text.ThreeDigits)
 	}
-	return []any{d.LocalStartOffset, d.CopiedOffset, size(d.LocalBytes), size(d.RemoteBytes), size(d.BehindBytes), d.State}
+	return []any{d.LocalStartOffset, d.UploadedOffset, size(d.LocalBytes), size(d.RemoteBytes), size(d.BehindBytes), d.State}
 }
 
 func printTiers(out io.Writer, topics []Described) error {

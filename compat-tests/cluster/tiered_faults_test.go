@@ -26,9 +26,9 @@ import (
 // TestTieredFaults writes to a tiered topic and reads its old records, during faults of brokers, of their power and of
 // the store. Brokers roll at different offsets, and change the format of their objects at restarts. In each round:
 //
-//   - Copying goes on after each fault.
+//   - Uploading goes on after each fault.
 //   - No consumer gets OFFSET_OUT_OF_RANGE, a gap, or a wrong record.
-//   - At the end, every acknowledged record is read once from offset 0, when all brokers have deleted the copied segments.
+//   - At the end, every acknowledged record is read once from offset 0, when all brokers have deleted the uploaded segments.
 //   - No object is left after the deletion of the topic, although the store is away then and a broker is killed.
 //
 // Power failures are those of TestRelayFaults. CLUSTER_FAULTS is the number of faults (default 6). CLUSTER_SEED
@@ -66,7 +66,7 @@ func (w *tieredWorld) round(from, to, of int) {
 	w.awaitInSync()
 	w.store.Server.SetDelay(storeDelay)
 	busy := startProducers(w.t, w.cluster, w.topic, time.Millisecond, kgo.NoCompression(), kgo.NoCompression(), kgo.SnappyCompression())
-	w.awaitCopy()
+	w.awaitUpload()
 	reader := startColdReader(w.t, w.cluster, w.topic, w.random.Uint64())
 	for n := from; n < to && !w.t.Failed(); n++ {
 		if title := fmt.Sprintf("fault %d of %d", n+1, of); n%2 == 0 {
@@ -76,7 +76,7 @@ func (w *tieredWorld) round(from, to, of int) {
 		}
 		w.awaitInSync()
 		busy.awaitProgress()
-		w.awaitCopy()
+		w.awaitUpload()
 	}
 	w.store.Server.SetDelay(0)
 	w.check(busy, reader)
@@ -139,9 +139,9 @@ func (w *tieredWorld) onlyRemote() (n int) {
 	return n
 }
 
-func (w *tieredWorld) awaitCopy() {
+func (w *tieredWorld) awaitUpload() {
 	before := w.onlyRemote()
-	upTo(tieredPatience).Until(w.t, "all replicas delete another copied segment", func() bool { return w.onlyRemote() > before })
+	upTo(tieredPatience).Until(w.t, "all replicas delete another uploaded segment", func() bool { return w.onlyRemote() > before })
 }
 
 func (w *tieredWorld) check(busy *busyTopic, reader *coldReader) {

@@ -201,9 +201,9 @@ func (h *history) checkOffsets(log []*kgo.Record, local int64) {
 		i := slices.IndexFunc(log, func(r *kgo.Record) bool { return r.Offset >= offset })
 		return listedOffset{offset, -1, log[i].LeaderEpoch}
 	}
-	// An earlier leader may have copied a part of the active segment.
-	copied := max(listOffset(h.t, h.client, h.topic, 0, latestTieredOffset).offset, local-1)
-	want := map[int64]listedOffset{earliestOffset: at(h.start), earliestLocalOffset: at(local), latestTieredOffset: at(copied)}
+	// An earlier leader may have uploaded a part of the active segment.
+	uploaded := max(listOffset(h.t, h.client, h.topic, 0, latestTieredOffset).offset, local-1)
+	want := map[int64]listedOffset{earliestOffset: at(h.start), earliestLocalOffset: at(local), latestTieredOffset: at(uploaded)}
 	for i := 0; i < len(log); i += len(log)/20 + 1 {
 		first := log[slices.IndexFunc(log, func(r *kgo.Record) bool { return !r.Timestamp.Before(log[i].Timestamp) })]
 		want[log[i].Timestamp.UnixMilli()] = listedOffset{first.Offset, first.Timestamp.UnixMilli(), first.LeaderEpoch}

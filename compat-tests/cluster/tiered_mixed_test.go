@@ -189,10 +189,10 @@ func (w *tieredMixed) electUncleanly(comeBack func()) {
 }
 
 func (w *tieredMixed) handBack() {
-	w.t.Log("Kafka starts on that directory, and goes on copying")
+	w.t.Log("Kafka starts on that directory, and goes on uploading")
 	h, m, f := w.history, w.cluster.Member(changingBroker), objectFormat{compressed: true, encrypted: true}
 	w.restart(w.cluster.Member(steadyBroker), f)
-	// The open transaction leaves segments that Gracchus has rolled, and that Kafka must copy.
+	// The open transaction leaves segments that Gracchus has rolled, and that Kafka must upload.
 	h.inTransaction(kgo.TryAbort, func() {
 		h.fill()
 		m.Replace()

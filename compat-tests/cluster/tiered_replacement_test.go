@@ -18,14 +18,14 @@ import (
 // TestTieredReplacement replaces three brokers of one kind by the other kind and back, one after the other, while
 // producers write to a tiered topic. The properties stay as they are. The first kind creates __remote_log_metadata.
 //
-// Each new broker must copy segments, and the topic must begin with the same records as before. At the end it has each
+// Each new broker must upload segments, and the topic must begin with the same records as before. At the end it has each
 // acknowledged record once. Then retention and the topic's deletion must delete the objects of both kinds.
 func TestTieredReplacement(t *testing.T) {
 	for first, kafka := range map[string][]int{"Kafka": {1, 2, 3}, "Gracchus": nil} {
 		t.Run(first, func(t *testing.T) {
 			w := startTieredReplacements(t, kafka, first == "Kafka")
 			w.busy = startProducers(t, w.cluster, w.topic, 50*time.Millisecond, kgo.SnappyCompression())
-			w.awaitCopies()
+			w.awaitUploads()
 			for _, m := range slices.Repeat(w.cluster.Members, 2) {
 				w.replace(m)
 			}
@@ -74,12 +74,12 @@ func startTieredReplacements(t *testing.T, kafka []int, encrypted bool) *tieredR
 // replace starts the other kind of broker on a log directory, and gives it its partitions back.
 func (w *tieredReplacements) replace(m *harness.Member) {
 	m.Terminate(tieredPatience)
-	w.awaitCopies() // so that its partitions get segments in the formats of the others
+	w.awaitUploads() // so that its partitions get segments in the formats of the others
 	m.Replace()
 	m.Start()
 	w.awaitInSync()
 	upTo(tieredPatience).Until(w.t, "the preferred replicas lead", w.electPreferred)
-	w.awaitCopies()
+	w.awaitUploads()
 	count := w.readAgain()
 	w.t.Logf("%s broker %d is %s, and %d records were read", time.Now().Format("15:04:05.000"), m.ID, m.Kind(), count)
 }
@@ -95,8 +95,8 @@ func (w *tieredReplacements) electPreferred() bool {
 	return all
 }
 
-// awaitCopies waits until the leaders no longer have the present records on their disks.
-func (w *tieredReplacements) awaitCopies() {
+// awaitUploads waits until the leaders no longer have the present records on their disks.
+func (w *tieredReplacements) awaitUploads() {
 	offset := func(p int, timestamp int64) int64 {
 		return listOffset(w.t, w.client, w.topic, int32(p), timestamp).offset
 	}

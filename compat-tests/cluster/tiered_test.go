@@ -36,7 +36,7 @@ const remoteMetadataTopic = "__remote_log_metadata"
 // tieredPatience limits each wait. Kafka starts slowly on a busy machine.
 const tieredPatience = 2 * time.Minute
 
-// quickTiering makes Kafka and Gracchus copy and delete segments at once.
+// quickTiering makes Kafka and Gracchus upload and delete segments at once.
 var quickTiering = []string{
 	"remote.log.manager.task.interval.ms=200", "log.retention.check.interval.ms=200", "log.initial.task.delay.ms=100", "log.segment.delete.delay.ms=500",
 	"rlmm.config.remote.log.metadata.topic.num.partitions=3", "auto.create.topics.enable=false",
@@ -45,7 +45,7 @@ var quickTiering = []string{
 // smallReplicaFetches is needed with small segments, because Kafka's followers append no more than a segment at a time.
 const smallReplicaFetches = "replica.fetch.max.bytes=8000"
 
-// coldSettings returns the settings of a topic that keeps all records, and deletes local segments once they are copied.
+// coldSettings returns the settings of a topic that keeps all records, and deletes local segments once they are uploaded.
 func coldSettings(more ...string) []string {
 	return append([]string{"remote.storage.enable=true", "retention.ms=-1", "local.retention.bytes=1"}, more...)
 }
@@ -150,17 +150,17 @@ func awaitCold(t *testing.T, m *harness.Member, topic string, partition int) int
 	return bases[0]
 }
 
-// awaitColdReplicas waits until a partition's leader has only its active segment, and no broker has a copied segment.
+// awaitColdReplicas waits until a partition's leader has only its active segment, and no broker has an uploaded segment.
 // A follower rolls at other offsets, so it must keep a rolled segment that ends within the leader's active one.
 func awaitColdReplicas(t *testing.T, c *harness.Cluster, admin *kgo.Client, topic string, partition int) {
 	t.Helper()
-	upTo(tieredPatience).Until(t, fmt.Sprintf("all brokers have deleted the copied segments of %s-%d", topic, partition), func() bool {
+	upTo(tieredPatience).Until(t, fmt.Sprintf("all brokers have deleted the uploaded segments of %s-%d", topic, partition), func() bool {
 		topics, err := kadm.NewClient(admin).ListTopics(within(t, time.Minute), topic)
 		leader := int(topics[topic].Partitions[int32(partition)].Leader)
-		copied := listOffset(t, admin, topic, int32(partition), latestTieredOffset).offset
+		uploaded := listOffset(t, admin, topic, int32(partition), latestTieredOffset).offset
 		return err == nil && leader > 0 && !slices.ContainsFunc(c.Members, func(m *harness.Member) bool {
 			bases := localSegments(m, topic, partition)
-			return len(bases) == 0 || bases[0] == 0 || len(bases) > 1 && (m.ID == leader || bases[1] <= copied+1)
+			return len(bases) == 0 || bases[0] == 0 || len(bases) > 1 && (m.ID == leader || bases[1] <= uploaded+1)
 		})
 	})
 }

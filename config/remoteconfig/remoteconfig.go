@@ -28,15 +28,15 @@ type Config struct {
 	Objects  Objects
 	Metadata Metadata
 
-	TaskInterval time.Duration // remote.log.manager.task.interval.ms
-	Copiers      int           // how many segments are uploaded at a time
-	CopiersGiven bool          // the operator has set Copiers; otherwise a broker on a large host uses a higher number
-	Expirers     int           // how many partitions delete remote segments at a time
-	CopyQuota    Quota         // for uploads
-	FetchQuota   Quota         // for remote reads
-	FetchWait    time.Duration // remote.fetch.max.wait.ms
-	MemoryBytes  int64         // gracchus.remote.memory.bytes: the memory for remote reads, or 0 for the default
-	UploadAfter  time.Duration // gracchus.remote.upload.ms: the age at which a segment is rolled for its upload; 0 sets no such age
+	TaskInterval   time.Duration // remote.log.manager.task.interval.ms
+	Uploaders      int           // how many segments are uploaded at a time
+	UploadersGiven bool          // the operator has set Uploaders; otherwise a broker on a large host uses a higher number
+	Expirers       int           // how many partitions delete remote segments at a time
+	UploadQuota    Quota         // for uploads
+	FetchQuota     Quota         // for remote reads
+	FetchWait      time.Duration // remote.fetch.max.wait.ms
+	MemoryBytes    int64         // gracchus.remote.memory.bytes: the memory for remote reads, or 0 for the default
+	UploadAfter    time.Duration // gracchus.remote.upload.ms: the age at which a segment is rolled for its upload; 0 sets no such age
 }
 
 // Quota limits the bytes that a whole broker transfers. The rate is measured over Samples periods of SampleTime each.

@@ -131,7 +131,7 @@ func (c *Copy) followOffsets() error {
 	// Retention in a tiered log deletes only uploaded records. Tell the target that just those are uploaded which have already left
 	// the source's disk.
 	uploadedEnd := c.source.offsets.remoteEnd.Load()
-	c.target.offsets.setTierCopiedEnd(uploadedEnd)
+	c.target.offsets.setTierUploadedEnd(uploadedEnd)
 	if start := min(c.source.StartOffset(), c.target.HighWatermark()); start > c.target.StartOffset() {
 		return c.target.Retention.AdvanceStartOffset(start)
 	}

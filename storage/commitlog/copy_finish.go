@@ -38,7 +38,7 @@ func (c *Copy) Finish(commitSwitch func() error) error {
 	target.offsets.rememberCommitted(source.CommittedOffset())
 	target.Retention.advanceStart(source.StartOffset())
 	target.Compactor.cleaned.Store(source.Compactor.CleanedOffset())
-	target.offsets.setTierCopiedEnd(source.offsets.tierCopiedEnd.Load())
+	target.offsets.setTierUploadedEnd(source.offsets.tierUploadedEnd.Load())
 	target.offsets.lostBelow.Store(source.LostBelow())
 	target.Flusher.takeOver(&source.Flusher, commitSwitch)
 	target.Producers.updateFirstUnstable()

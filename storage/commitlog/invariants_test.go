@@ -29,7 +29,7 @@ func checkInvariants(l *Log) error {
 	}
 	local := max(l.BaseOffset(), l.StartOffset())
 	ascending("0 ≤ base ≤ local start = max(base, start) ≤ high watermark", 0, l.BaseOffset(), local, l.LocalStartOffset(), local, l.HighWatermark())
-	ascending("−1 ≤ copied < end", -1, l.Tier.Copied(), end-1)
+	ascending("−1 ≤ uploaded < end", -1, l.Tier.Uploaded(), end-1)
 	ascending("0 ≤ start ≤ last stable ≤ high watermark ≤ end", 0, l.StartOffset(), l.LastStableOffset(), l.HighWatermark(), end)
 	ascending("active base ≤ end", active.base, end)
 	ascending("0 ≤ synced ≤ end", 0, f.SyncedOffset(), end)

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestModelTiered is TestModel for a tiered log: as it is, while it is copied to another directory, and on a
+// TestModelTiered is TestModel for a tiered log: as it is, while it is transferred to another directory, and on a
 // full disk. Its segments are uploaded and leave the disk, and it starts again after a remote segment as a new
 // follower does. It must keep the epochs, producers and transactions of its remote records.
 func TestModelTiered(t *testing.T) {
@@ -55,7 +55,7 @@ func (r *modelTier) step() {
 		r.hw = r.log.AdvanceHighWatermark(r.end)
 		r.upload()
 	case n < 33:
-		r.dropCopied()
+		r.dropUploaded()
 	case n < 36:
 		if err := r.log.Tier.RollIfOlder(0, time.Now()); !r.noRoom(err) {
 			r.ok(err)
@@ -78,8 +78,8 @@ func (r *modelTier) noteTruncation() {
 	}
 }
 
-// firstUncopied returns the first offset of the log that remote storage lacks.
-func (r *modelTier) firstUncopied() int64 {
+// firstLocalOnly returns the first offset of the log that remote storage lacks.
+func (r *modelTier) firstLocalOnly() int64 {
 	for at := r.start; ; {
 		i := slices.IndexFunc(r.segments, func(s *modelSegment) bool { return s.Base <= at && at < s.shared })
 		if i < 0 {
@@ -90,7 +90,7 @@ func (r *modelTier) firstUncopied() int64 {
 }
 
 func (r *modelTier) upload() {
-	f, err := r.log.Tier.Open(r.firstUncopied())
+	f, err := r.log.Tier.Open(r.firstLocalOnly())
 	if r.noRoom(err) {
 		return
 	}
@@ -110,18 +110,18 @@ func (r *modelTier) upload() {
 		}
 		r.segments, r.synced = append(r.segments, &modelSegment{f, f.Next}), max(r.synced, f.Next)
 	}
-	copied := r.firstUncopied() - 1
-	r.log.Tier.SetCopied(copied, r.log.Metadata.EpochAt(copied))
+	uploaded := r.firstLocalOnly() - 1
+	r.log.Tier.SetUploaded(uploaded, r.log.Metadata.EpochAt(uploaded))
 }
 
-// dropCopied applies a local retention that keeps nothing.
-func (r *modelTier) dropCopied() {
+// dropUploaded applies a local retention that keeps nothing.
+func (r *modelTier) dropUploaded() {
 	cfg := *r.o.Config
 	cfg.LocalRetentionBytes = 0
 	r.log.SetConfig(&cfg)
 	defer r.log.SetConfig(r.o.Config)
 	n, err := r.log.Retention.DeleteExpired(time.Now())
-	if r.note("drop %d copied segments", n); !r.noRoom(err) {
+	if r.note("drop %d uploaded segments", n); !r.noRoom(err) {
 		r.ok(err)
 	}
 }
@@ -131,7 +131,7 @@ func (r *modelTier) startAt() {
 		return
 	}
 	s := r.segments[len(r.segments)-1]
-	if s.shared < s.Next || s.Next <= r.maxStart || s.Next > r.firstUncopied() {
+	if s.shared < s.Next || s.Next <= r.maxStart || s.Next > r.firstLocalOnly() {
 		return
 	}
 	err := r.log.StartAt(s.Next, r.start, s.Epochs, s.Snapshot)
@@ -154,8 +154,8 @@ func (r *modelTier) emptied() {
 
 func (r *modelTier) check() {
 	local := r.local()
-	if uncopied := r.firstUncopied(); local > uncopied {
-		r.fatalf("the offsets %d to %d are neither local nor remote", uncopied, local-1)
+	if localOnly := r.firstLocalOnly(); local > localOnly {
+		r.fatalf("the offsets %d to %d are neither local nor remote", localOnly, local-1)
 	}
 	if r.start > r.maxStart {
 		r.fatalf("the start offset has risen from %d to %d", r.maxStart, r.start)

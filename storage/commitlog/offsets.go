@@ -27,8 +27,8 @@ type logOffsets struct {
 	// The records in [start, remoteEnd) are only in tiered storage. If there are any, remoteEnd equals the base offset.
 	// Otherwise it is at most start, and 0 in a log that was never tiered. It changes with the log's mu held.
 	remoteEnd atomic.Int64
-	// tierCopiedEnd is the uploaded offset plus one. It changes with hwMu held.
-	tierCopiedEnd atomic.Int64
+	// tierUploadedEnd is the uploaded offset plus one. It changes with hwMu held.
+	tierUploadedEnd atomic.Int64
 	// highWatermark is between the local start and end. Truncation and a follower may lower it. It changes
 	// with hwMu held.
 	highWatermark atomic.Int64
@@ -132,15 +132,15 @@ func (o *logOffsets) skipRemote(end int64) {
 	defer o.hwMu.Unlock()
 	o.remoteEnd.Store(end)
 	o.end.Store(end)
-	o.tierCopiedEnd.Store(end)
+	o.tierUploadedEnd.Store(end)
 	o.highWatermark.Store(end)
 }
 
-// setTierCopiedEnd sets tierCopiedEnd, at most to the end.
-func (o *logOffsets) setTierCopiedEnd(offset int64) {
+// setTierUploadedEnd sets tierUploadedEnd, at most to the end.
+func (o *logOffsets) setTierUploadedEnd(offset int64) {
 	o.hwMu.Lock()
 	defer o.hwMu.Unlock()
-	o.tierCopiedEnd.Store(min(offset, o.end.Load()))
+	o.tierUploadedEnd.Store(min(offset, o.end.Load()))
 }
 
 // reset makes the log begin and end at offset. The caller holds the log's mu, and sets the high watermark.
@@ -148,7 +148,7 @@ func (o *logOffsets) reset(offset int64) {
 	o.hwMu.Lock()
 	defer o.hwMu.Unlock()
 	o.remoteEnd.Store(0)
-	o.tierCopiedEnd.Store(0)
+	o.tierUploadedEnd.Store(0)
 	o.start.Store(offset)
 	o.end.Store(offset)
 }
@@ -159,7 +159,7 @@ func (o *logOffsets) truncate(end int64) {
 	defer o.hwMu.Unlock()
 	lower(&o.highWatermark, end)
 	lower(&o.start, end)
-	lower(&o.tierCopiedEnd, end)
+	lower(&o.tierUploadedEnd, end)
 	o.end.Store(end)
 }
 

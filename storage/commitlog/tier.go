@@ -38,19 +38,19 @@ func (t *Tier) Lineage() remote.Lineage {
 	return remote.Lineage{Epochs: exportEpochs(epochs), End: end}
 }
 
-// Copied returns the highest offset that is known to be in remote storage, or −1. A restart forgets it.
-func (t *Tier) Copied() int64 { return t.offsets.tierCopiedEnd.Load() - 1 }
+// Uploaded returns the highest offset that is known to be in remote storage, or −1. A restart forgets it.
+func (t *Tier) Uploaded() int64 { return t.offsets.tierUploadedEnd.Load() - 1 }
 
-// SetCopied notes that remote storage has all records up to offset, so that retention may delete their
+// SetUploaded notes that remote storage has all records up to offset, so that retention may delete their
 // segments. epoch is the leader epoch of that record. The call is ignored if the log does not have the
 // record, because it was truncated meanwhile.
-func (t *Tier) SetCopied(offset int64, epoch int32) {
+func (t *Tier) SetUploaded(offset int64, epoch int32) {
 	o := &t.offsets
 	o.hwMu.Lock()
 	defer o.hwMu.Unlock()
 	beforeLocalRecords := offset < o.localStart() // then there is no local record whose epoch could be compared
 	if beforeLocalRecords || (offset < o.end.Load() && t.metadata.EpochAt(offset) == epoch) {
-		o.tierCopiedEnd.Store(max(offset+1, 0))
+		o.tierUploadedEnd.Store(max(offset+1, 0))
 	}
 }
 
@@ -62,34 +62,34 @@ type Backlog struct {
 	Since time.Time
 	// Unstable means that the oldest one cannot be uploaded yet, because it reaches above the last stable offset.
 	Unstable bool
-	// UncopiedBytes is SealedBytes plus the size of the active segment. A segment that is partly uploaded counts as a whole.
-	UncopiedBytes int64
-	Base          int64 // where the UncopiedBytes begin: a segment's base offset, or the next offset to upload if there are none
+	// LocalOnlyBytes is SealedBytes plus the size of the active segment. A segment that is partly uploaded counts as a whole.
+	LocalOnlyBytes int64
+	Base           int64 // where the LocalOnlyBytes begin: a segment's base offset, or the next offset to upload if there are none
 }
 
 // Backlog returns what remains to be uploaded. It never waits for the disk.
 func (t *Tier) Backlog() Backlog {
 	var b Backlog
 	all := t.segments.list()
-	from := max(t.offsets.tierCopiedEnd.Load(), t.offsets.start.Load())
-	uncopied := segmentsFrom(all, from)
-	sealed, active := uncopied[:len(uncopied)-1], uncopied[len(uncopied)-1]
+	from := max(t.offsets.tierUploadedEnd.Load(), t.offsets.start.Load())
+	localOnly := segmentsFrom(all, from)
+	sealed, active := localOnly[:len(localOnly)-1], localOnly[len(localOnly)-1]
 	for i, s := range sealed {
 		if s.size.Load() == 0 { // an empty segment needs no upload of its own: that of the next segment covers its offsets
 			continue
 		}
 		if b.Segments == 0 {
 			b.Since = time.UnixMilli(s.rolledMS.Load())
-			b.Unstable = uncopied[i+1].base > t.producers.lastStableOffset()
+			b.Unstable = localOnly[i+1].base > t.producers.lastStableOffset()
 		}
 		b.Segments++
 		b.SealedBytes += s.size.Load()
 	}
-	b.UncopiedBytes = b.SealedBytes
+	b.LocalOnlyBytes = b.SealedBytes
 	b.Base = from
 	if from < t.offsets.end.Load() { // otherwise everything is uploaded, and the active segment adds nothing
-		b.UncopiedBytes += active.size.Load()
-		b.Base = uncopied[0].base
+		b.LocalOnlyBytes += active.size.Load()
+		b.Base = localOnly[0].base
 	}
 	return b
 }

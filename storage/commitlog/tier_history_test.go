@@ -29,7 +29,7 @@ func withEmptySegments(t *testing.T, bases ...int64) *Log {
 	return l
 }
 
-func TestEmptySegmentsAreCopiedWithTheNext(t *testing.T) {
+func TestEmptySegmentsAreUploadedWithTheNext(t *testing.T) {
 	l := withEmptySegments(t, 0, 10, 20)
 	if b := l.Tier.Backlog(); b.Segments != 0 || b.Base != 0 {
 		t.Errorf("the backlog is %+v, want no segment from offset 0 on", b)
@@ -39,7 +39,7 @@ func TestEmptySegmentsAreCopiedWithTheNext(t *testing.T) {
 	content, err := io.ReadAll(f.Log)
 	must(t, err)
 	if f.Base != 0 || len(f.OffsetIndex) == 0 || len(f.TimeIndex) == 0 || checkSegment(t, 0, content, f.OffsetIndex, f.TimeIndex) != 40 {
-		t.Errorf("the copy has the offsets %d to %d, and indexes of %d and %d bytes", f.Base, f.Next-1, len(f.OffsetIndex), len(f.TimeIndex))
+		t.Errorf("the upload has the offsets %d to %d, and indexes of %d and %d bytes", f.Base, f.Next-1, len(f.OffsetIndex), len(f.TimeIndex))
 	}
 	dropBelow(t, l, f.Next)
 	wantRange(t, l, 0, 40, 40)
@@ -49,7 +49,7 @@ func TestIndexesEndWhereOffsetsOverflow(t *testing.T) {
 	l := withEmptySegments(t, 0, math.MaxInt32-10)
 	must(t, l.Tier.RollIfOlder(0, time.Now()))
 	if f := openSealed(t, l, 0); f.Base != 0 || len(f.OffsetIndex) != 10*offsetEntrySize || len(f.TimeIndex) != 10*timeEntrySize {
-		t.Errorf("the copy begins at %d, and has indexes of %d and %d bytes; want 0, and ten entries each", f.Base, len(f.OffsetIndex), len(f.TimeIndex))
+		t.Errorf("the upload begins at %d, and has indexes of %d and %d bytes; want 0, and ten entries each", f.Base, len(f.OffsetIndex), len(f.TimeIndex))
 	}
 }
 

@@ -59,7 +59,7 @@ func TestStablePartIsLikeARolledSegment(t *testing.T) {
 		compareSnapshots(t, "the part's", got.Snapshot, want.Snapshot)
 
 		if f, err := long.Tier.OpenStablePart(cut, time.Now()); f != nil || err != nil {
-			t.Errorf("a part that has a copy is opened again, error %v", err)
+			t.Errorf("a part that is uploaded is opened again, error %v", err)
 		}
 		if f, err := long.Tier.OpenStablePart(0, time.UnixMilli(began)); f != nil || err != nil {
 			t.Errorf("a part within the local retention is opened, error %v", err)

@@ -35,9 +35,9 @@ func (t *Tier) selectForDeletion(expiredCount int) (int, error) {
 		return deleteCount, nil
 	}
 	sealed := list[:len(list)-1]
-	waitingForCopy := sealed[deleteCount:]
+	waitingForUpload := sealed[deleteCount:]
 	hasRecords := func(s *segment) bool { return s.size.Load() > 0 }
-	if !slices.ContainsFunc(waitingForCopy, hasRecords) {
+	if !slices.ContainsFunc(waitingForUpload, hasRecords) {
 		if err := t.appender.roll(end); err != nil && !vfs.IsNoSpace(err) { // a full disk must not prevent the deletion
 			return 0, err
 		}
@@ -47,15 +47,15 @@ func (t *Tier) selectForDeletion(expiredCount int) (int, error) {
 
 // saveEpochsAndFindFirstNeeded returns the offset below which the disk need not keep the records.
 func (t *Tier) saveEpochsAndFindFirstNeeded() (int64, error) {
-	copiedEnd := t.offsets.tierCopiedEnd.Load()
+	uploadedEnd := t.offsets.tierUploadedEnd.Load()
 	// An epoch that the file of the leader epochs lacks is stored only in the batches. So write that file before they are deleted.
 	if err := t.metadata.write(); vfs.IsNoSpace(err) {
 		// Each sync writes this file too, so the epochs of the synced records are already in the file. Delete only those records.
-		copiedEnd = min(copiedEnd, t.appender.flusher.SyncedOffset())
+		uploadedEnd = min(uploadedEnd, t.appender.flusher.SyncedOffset())
 	} else if err != nil {
 		return 0, t.status.fail("writing the metadata", err)
 	}
-	return max(copiedEnd, t.offsets.start.Load()), nil
+	return max(uploadedEnd, t.offsets.start.Load()), nil
 }
 
 // prepareDeletion is called before the local segments below base are deleted. It writes the files that the log needs to

@@ -52,10 +52,10 @@ func newTiered(t *testing.T, o Options) *Log {
 
 var tieredEpochs = []remote.Epoch{{Epoch: 0, Start: 0}, {Epoch: 1, Start: 10}, {Epoch: 2, Start: 20}, {Epoch: 3, Start: 30}}
 
-// dropBelow applies retention after the offsets below next were copied.
+// dropBelow applies retention after the offsets below next were uploaded.
 func dropBelow(t *testing.T, l *Log, next int64) {
 	t.Helper()
-	l.Tier.SetCopied(next-1, l.Metadata.EpochAt(next-1))
+	l.Tier.SetUploaded(next-1, l.Metadata.EpochAt(next-1))
 	_, err := l.Retention.DeleteExpired(time.Now())
 	must(t, err)
 }
@@ -64,7 +64,7 @@ func openSealed(t *testing.T, l *Log, from int64) *SealedFiles {
 	t.Helper()
 	f, err := l.Tier.Open(from)
 	if f == nil {
-		t.Fatalf("no segment to copy at %d, error %v", from, err)
+		t.Fatalf("no segment to upload at %d, error %v", from, err)
 	}
 	t.Cleanup(f.Release)
 	return f
@@ -84,18 +84,18 @@ func wantEpochs(t *testing.T, l *Log, want []remote.Epoch) {
 	}
 }
 
-func TestLocalRetentionWaitsForTheCopy(t *testing.T) {
+func TestLocalRetentionWaitsForTheUpload(t *testing.T) {
 	o := tieredOptions(t, vfstest.NewMem())
 	o.Config.RetentionBytes = 0 // this limit is not the log's job
 	l := newTiered(t, o)
 	held := openSealed(t, l, 0)
-	for _, c := range []struct{ copied, local int64 }{{0, 0}, {9, 0}, {10, 10}, {29, 20}} {
-		dropBelow(t, l, c.copied)
+	for _, c := range []struct{ uploaded, local int64 }{{0, 0}, {9, 0}, {10, 10}, {29, 20}} {
+		dropBelow(t, l, c.uploaded)
 		wantRange(t, l, 0, c.local, 40)
 	}
 	wantEpochs(t, l, tieredEpochs)
 	if _, err := io.ReadAll(held.Log); err != nil {
-		t.Errorf("a deleted segment that is being copied: %v", err)
+		t.Errorf("a deleted segment that is being uploaded: %v", err)
 	}
 	if _, err := l.Reader.ReadRecords(19, 1, 40, true); !errors.Is(err, ErrRemote) || errors.Is(err, kerr.OffsetOutOfRange) {
 		t.Errorf("a remote read: error %v, want only ErrRemote", err)
@@ -110,18 +110,18 @@ func TestLocalRetentionWaitsForTheCopy(t *testing.T) {
 	}
 	must(t, l.Retention.AdvanceStartOffset(35))
 	if dropBelow(t, l, 0); l.BaseOffset() != 30 {
-		t.Errorf("the first segment is at %d, want 30: deleted records need no copy", l.BaseOffset())
+		t.Errorf("the first segment is at %d, want 30: deleted records need no upload", l.BaseOffset())
 	}
 }
 
-func TestCopiedOffsetFollowsTruncation(t *testing.T) {
+func TestUploadedOffsetFollowsTruncation(t *testing.T) {
 	l := newTiered(t, tieredOptions(t, vfstest.NewMem()))
-	l.Tier.SetCopied(39, 3)
+	l.Tier.SetUploaded(39, 3)
 	must(t, l.TruncateTo(30))
-	l.Tier.SetCopied(39, 2)
+	l.Tier.SetUploaded(39, 2)
 	appendTo(t, l, batchOf(t, 10, 1), 4)
-	if l.Tier.SetCopied(39, 3); l.Tier.Copied() != 29 {
-		t.Errorf("the copied offset is %d, want 29", l.Tier.Copied())
+	if l.Tier.SetUploaded(39, 3); l.Tier.Uploaded() != 29 {
+		t.Errorf("the uploaded offset is %d, want 29", l.Tier.Uploaded())
 	}
 }
 
@@ -129,19 +129,19 @@ func TestBacklog(t *testing.T) {
 	o := tieredOptions(t, vfstest.NewMem())
 	l := newTiered(t, o)
 	active := appendTo(t, l, batchOf(t, 1, 1), 3).Bytes
-	l.Tier.SetCopied(24, 2)
+	l.Tier.SetUploaded(24, 2)
 	b, size := l.Tier.Backlog(), l.Sealed()[2].Size+l.Sealed()[3].Size
 	if want := (Backlog{2, size, b.Since, false, size + int64(active), 20}); b != want || b.Since.IsZero() {
 		t.Errorf("the backlog is %+v, want %+v with a time", b, want)
 	}
 	must(t, l.TruncateTo(20)) // opens the transaction again
-	l.Tier.SetCopied(9, 0)
+	l.Tier.SetUploaded(9, 0)
 	if f, err := l.Tier.Open(10); f != nil || err != nil || !l.Tier.Backlog().Unstable {
 		t.Errorf("an open transaction: segment %v, error %v, backlog %+v", f, err, l.Tier.Backlog())
 	}
 }
 
-// Record timestamps in the future hold up neither a roll nor the deletion of a copied segment.
+// Record timestamps in the future hold up neither a roll nor the deletion of an uploaded segment.
 func TestTierUsesTheClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := tieredOptions(t, vfstest.NewMem())
@@ -238,7 +238,7 @@ func TestLocalRetentionFreesAFullDisk(t *testing.T) {
 	must(t, l.Err())
 }
 
-// After a crash during a move, an unfinished copy must not replace a log whose records are all remote.
+// After a crash during a move, an unfinished future log must not replace a log whose records are all remote.
 func TestRemoteRecordsCountInASummary(t *testing.T) {
 	summary := func(change func(*Log)) Summary {
 		o := tieredOptions(t, vfstest.NewMem())

@@ -38,9 +38,9 @@ func (t *Table) FirstPresent(l Lineage, from int64) int64 {
 	return first
 }
 
-// Copied returns the last offset up to which the local segments are uploaded, or −1 if nothing was ever uploaded. It stops at a gap,
+// Uploaded returns the last offset up to which the local segments are uploaded, or −1 if nothing was ever uploaded. It stops at a gap,
 // so that the leader uploads the gap before any replica deletes it. The result is below localStart if that offset is not uploaded.
-func (t *Table) Copied(l Lineage, localStart int64) int64 {
+func (t *Table) Uploaded(l Lineage, localStart int64) int64 {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	lastBeforeGap := t.firstMissing(l, localStart) - 1

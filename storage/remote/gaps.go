@@ -20,13 +20,13 @@ package remote
 // such segment, it returns nil and −1. The caller holds mu.
 func (t *Table) findAcrossGap(l Lineage, offset int64) (*Segment, int64) {
 	// First look for a segment that agrees with the log on a later offset.
-	for s := range t.copiesOf(offset) {
+	for s := range t.segmentsWith(offset) {
 		if last := l.LastShared(s); last >= offset {
 			return s, last
 		}
 	}
 	// Then look for a segment that ends inside the gap, and whose continuation agrees with the log.
-	for s := range t.copiesOf(offset) {
+	for s := range t.segmentsWith(offset) {
 		if t.leadsInto(l, s) {
 			return s, s.End
 		}
@@ -51,7 +51,7 @@ func (t *Table) leadsInto(l Lineage, s *Segment) bool {
 // successor returns the segment that continues s, or nil. Such a segment was uploaded by the same broker, begins directly after s,
 // and does not go back to an earlier epoch.
 func (t *Table) successor(s *Segment) *Segment {
-	for next := range t.copiesOf(s.End + 1) {
+	for next := range t.segmentsWith(s.End + 1) {
 		if next.Start == s.End+1 && next.Broker == s.Broker && next.Epochs[0].Epoch >= s.Epochs[len(s.Epochs)-1].Epoch {
 			return next
 		}

@@ -3,7 +3,7 @@ package remote
 import "testing"
 
 func TestReplicasDisagreeAboutGaps(t *testing.T) {
-	// Compaction has removed the offsets 10 to 34. Then the second replica was copied from the first.
+	// Compaction has removed the offsets 10 to 34. Then the second replica was filled from the first.
 	original, moved := Lineage{[]Epoch{{0, 0}, {1, 10}, {2, 30}}, 50}, Lineage{[]Epoch{{0, 0}, {2, 35}}, 50}
 	for name, c := range map[string]struct {
 		uploader, reader Lineage
@@ -27,7 +27,7 @@ func TestReplicasDisagreeAboutGaps(t *testing.T) {
 				}
 			}
 			for _, s := range segments {
-				if start := table.RetainedStart(Log{Lineage: c.reader, Copied: 49}, Retention{MS: 0, Bytes: -1, NowMS: s.MaxTimestamp}); start != s.End+1 {
+				if start := table.RetainedStart(Log{Lineage: c.reader, Uploaded: 49}, Retention{MS: 0, Bytes: -1, NowMS: s.MaxTimestamp}); start != s.End+1 {
 					t.Errorf("when %v has expired, the log starts at %d", s, start)
 				}
 			}
@@ -43,7 +43,7 @@ func TestEpochBeginsTooEarly(t *testing.T) {
 		t.Errorf("Find(9) = %v, %d, want %v up to its end", s, last, first)
 	}
 	if _, last := tableOf(first, next, segmentOf(11, 14, Epoch{1, 11})).Find(l, 9); last != 10 {
-		t.Errorf("beside a copy of epoch 1, the segment belongs to the log up to %d, want 10", last)
+		t.Errorf("beside an upload of epoch 1, the segment belongs to the log up to %d, want 10", last)
 	}
 }
 
@@ -54,10 +54,10 @@ func TestForeignSegmentFillsNoGap(t *testing.T) {
 		t.Errorf("offset 10 is in %v, want %v", s, own)
 	}
 	if missing := tableOf(foreign).FirstMissing(l, 0); missing != 10 {
-		t.Errorf("without a later copy, offset %d is missing, want 10", missing)
+		t.Errorf("without a later upload, offset %d is missing, want 10", missing)
 	}
 	next.Broker = 1
 	if missing := tableOf(foreign, next).FirstMissing(l, 0); missing != 10 {
-		t.Errorf("before another broker's copy, offset %d is missing, want 10", missing)
+		t.Errorf("before another broker's upload, offset %d is missing, want 10", missing)
 	}
 }

@@ -20,16 +20,16 @@ func (t *Table) lookup(epoch int32, offset int64) *Segment {
 	if epoch < 0 || offset > t.highest {
 		return nil
 	}
-	for s := range t.copiesOf(offset) {
-		if epochInCopy, _ := s.lineage().EpochAt(offset); epochInCopy == epoch {
+	for s := range t.segmentsWith(offset) {
+		if epochInSegment, _ := s.lineage().EpochAt(offset); epochInSegment == epoch {
 			return s
 		}
 	}
 	return nil
 }
 
-// copiesOf yields the finished segments that contain offset, whatever its leader epoch in them. The caller holds mu.
-func (t *Table) copiesOf(offset int64) iter.Seq[*Segment] {
+// segmentsWith yields the finished segments that contain offset, whatever its leader epoch in them. The caller holds mu.
+func (t *Table) segmentsWith(offset int64) iter.Seq[*Segment] {
 	return func(yield func(*Segment) bool) {
 		above := sort.Search(len(t.ordered), func(i int) bool { return t.ordered[i].Start > offset })
 		for _, s := range slices.Backward(t.ordered[:above]) {

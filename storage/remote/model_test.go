@@ -24,13 +24,13 @@ func (h history) epochs(first, last int64) (epochs []Epoch) {
 	return epochs
 }
 
-// modelCopy is a segment, and the log that it came from.
-type modelCopy struct {
+// modelUpload is a segment, and the log that it came from.
+type modelUpload struct {
 	Segment
 	source history
 }
 
-func (c *modelCopy) has(h history, offset int64) bool {
+func (c *modelUpload) has(h history, offset int64) bool {
 	return c.Start <= offset && offset <= c.End && offset < h.end() && c.source[offset] == h[offset]
 }
 
@@ -39,9 +39,9 @@ type model struct {
 	*testing.T
 	rng     *rand.Rand
 	table   *Table
-	leaders []history    // in the order of their elections. Nothing fences the old ones.
-	copies  []*modelCopy // those that the table must not know have the state DeleteFinished
-	deleted []*modelCopy // those that were finished before their deletion
+	leaders []history      // in the order of their elections. Nothing fences the old ones.
+	uploads []*modelUpload // those that the table must not know have the state DeleteFinished
+	deleted []*modelUpload // those that were finished before their deletion
 	highest int64
 }
 
@@ -53,9 +53,9 @@ func eachModel(t *testing.T, check func(*model)) {
 			if round%6 == 0 {
 				m.elect()
 			}
-			m.copySegment()
+			m.uploadSegment()
 			for range 2 {
-				m.apply(m.copies[m.rng.IntN(len(m.copies))], State(m.rng.IntN(4)))
+				m.apply(m.uploads[m.rng.IntN(len(m.uploads))], State(m.rng.IntN(4)))
 			}
 			if check(m); t.Failed() {
 				t.Fatalf("seed %d, round %d, logs %v", seed, round, m.leaders)
@@ -91,17 +91,17 @@ func (m *model) lineage(h history, start int64) Lineage {
 	return l
 }
 
-func (m *model) copySegment() {
+func (m *model) uploadSegment() {
 	h := m.anyLeader()
 	start := m.rng.Int64N(h.end())
 	end := min(start+m.rng.Int64N(12), h.end()-1)
 	if got, want := m.lineage(h, 0).Between(start, end), h.epochs(start, end); !slices.Equal(got, want) {
 		m.Errorf("Between(%d, %d) = %v, want %v", start, end, got, want)
 	}
-	c := &modelCopy{*segmentOf(start, end, m.lineage(h[:end+1], start).Epochs...), h}
-	c.ID, c.State = SegmentID{byte(m.rng.Int()), byte(len(m.copies))}, DeleteFinished
-	c.Broker = h[len(h)-1] // the model copies in any order, and leadsInto relies on the order of one broker
-	m.copies = append(m.copies, c)
+	c := &modelUpload{*segmentOf(start, end, m.lineage(h[:end+1], start).Epochs...), h}
+	c.ID, c.State = SegmentID{byte(m.rng.Int()), byte(len(m.uploads))}, DeleteFinished
+	c.Broker = h[len(h)-1] // the model uploads in any order, and leadsInto relies on the order of one broker
+	m.uploads = append(m.uploads, c)
 	m.apply(c, CopyStarted)
 	if m.rng.IntN(4) > 0 {
 		m.apply(c, CopyFinished)
@@ -112,7 +112,7 @@ var legalSteps = [][2]State{
 	{DeleteFinished, CopyStarted}, {CopyStarted, CopyFinished}, {CopyStarted, DeleteStarted}, {CopyFinished, DeleteStarted}, {DeleteStarted, DeleteFinished},
 }
 
-func (m *model) apply(c *modelCopy, state State) {
+func (m *model) apply(c *modelUpload, state State) {
 	r := Added(&c.Segment)
 	if state != CopyStarted {
 		r = Updated(&c.Segment, state, 1, 0)
@@ -133,14 +133,14 @@ func (m *model) apply(c *modelCopy, state State) {
 	}
 }
 
-func (m *model) copyOf(s *Segment) *modelCopy { return m.copies[s.ID[1]] }
+func (m *model) uploadOf(s *Segment) *modelUpload { return m.uploads[s.ID[1]] }
 
-func (m *model) isCopied(h history, offset int64) bool {
-	return slices.ContainsFunc(m.copies, func(c *modelCopy) bool { return c.State == CopyFinished && c.has(h, offset) })
+func (m *model) isUploaded(h history, offset int64) bool {
+	return slices.ContainsFunc(m.uploads, func(c *modelUpload) bool { return c.State == CopyFinished && c.has(h, offset) })
 }
 
 func (m *model) wasDeleted(h history, offset int64) bool {
-	return offset < h.end() && slices.ContainsFunc(m.deleted, func(c *modelCopy) bool {
+	return offset < h.end() && slices.ContainsFunc(m.deleted, func(c *modelUpload) bool {
 		return offset <= c.End && slices.Contains(c.source[max(c.Start, offset):c.End+1], h[offset])
 	})
 }
@@ -149,7 +149,7 @@ func TestModelSteps(t *testing.T) {
 	eachModel(t, func(m *model) {
 		var totals Totals
 		listed, known := m.table.Segments(), 0
-		for _, c := range m.copies {
+		for _, c := range m.uploads {
 			s := m.table.Segment(c.ID)
 			if s == nil && c.State == DeleteFinished {
 				continue
@@ -176,20 +176,20 @@ func TestModelCoverage(t *testing.T) {
 		start := m.rng.Int64N(h.end()) / 2
 		l, missing, present := m.lineage(h, start), h.end(), h.end()
 		for offset := h.end(); offset >= start; offset-- {
-			if m.isCopied(h, offset) {
+			if m.isUploaded(h, offset) {
 				present = offset
 			} else {
 				missing = offset
 			}
-			got := [...]int64{m.table.FirstMissing(l, offset), m.table.FirstPresent(l, offset), m.table.Copied(l, offset)}
+			got := [...]int64{m.table.FirstMissing(l, offset), m.table.FirstPresent(l, offset), m.table.Uploaded(l, offset)}
 			if want := [...]int64{missing, present, min(missing-1, m.highest)}; got != want {
-				m.Errorf("%v from %d: missing, present and copied are %v, want %v", l, offset, got, want)
+				m.Errorf("%v from %d: missing, present and uploaded are %v, want %v", l, offset, got, want)
 			}
 			if got := m.table.WasDeleted(l, offset); got != m.wasDeleted(h, offset) {
 				m.Errorf("WasDeleted(%v, %d) = %v", l, offset, got)
 			}
 			if s, last := m.table.Find(l, offset); s != nil {
-				c := m.copyOf(s)
+				c := m.uploadOf(s)
 				if c.State != CopyFinished || !c.has(h, offset) || !c.has(h, last) || c.has(h, last+1) || s != m.table.Lookup(h[offset], offset) {
 					m.Errorf("Find(%v, %d) = %v, %d", l, offset, s, last)
 				}

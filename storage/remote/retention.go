@@ -8,9 +8,9 @@ import "iter"
 // Log is what retention needs to know of the leader's log.
 type Log struct {
 	Lineage
-	Start         int64 // the log start offset
-	Copied        int64 // the last offset up to which the log is in remote storage
-	UncopiedBytes int64 // the local bytes above Copied
+	Start          int64 // the log start offset
+	Uploaded       int64 // the last offset up to which the log is in remote storage
+	LocalOnlyBytes int64 // the local bytes above Uploaded
 }
 
 // Retention has the limits of a whole log. −1 means no limit.
@@ -56,10 +56,10 @@ func (t *Table) RetainedStart(log Log, r Retention) int64 {
 // excessBytes returns the log's size minus r.Bytes. Summing the parts is costly. So mayBeTooLarge is false, and the size is not
 // computed, if there is no limit, or if the log is within it even with the full size of every segment. The caller holds mu.
 func (t *Table) excessBytes(log Log, r Retention) (excess int64, mayBeTooLarge bool) {
-	if r.Bytes < 0 || t.totals.Bytes+log.UncopiedBytes <= r.Bytes {
+	if r.Bytes < 0 || t.totals.Bytes+log.LocalOnlyBytes <= r.Bytes {
 		return 0, false
 	}
-	size := log.UncopiedBytes
+	size := log.LocalOnlyBytes
 	for p := range t.parts(log) {
 		size += p.bytes
 	}
@@ -69,10 +69,10 @@ func (t *Table) excessBytes(log Log, r Retention) (excess int64, mayBeTooLarge b
 // parts yields the log's uploaded offsets in order, as parts that do not overlap. The caller holds mu.
 func (t *Table) parts(log Log) iter.Seq[part] {
 	return func(yield func(part) bool) {
-		next := log.Start // the offsets from next to log.Copied are in no part yet
+		next := log.Start // the offsets from next to log.Uploaded are in no part yet
 		for _, s := range t.ordered {
 			first := max(next, s.Start)
-			last := t.lastOffsetInLog(log.Lineage, s, next, log.Copied) // below s.End if s has discarded records, or reaches past log.Copied
+			last := t.lastOffsetInLog(log.Lineage, s, next, log.Uploaded) // below s.End if s has discarded records, or reaches past log.Uploaded
 			if s.State != CopyFinished || last < first {
 				continue
 			}

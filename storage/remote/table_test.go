@@ -17,7 +17,7 @@ func segmentOf(start, end int64, epochs ...Epoch) *Segment {
 	return s
 }
 
-// tableOf returns a table with finished copies.
+// tableOf returns a table with finished uploads.
 func tableOf(segments ...*Segment) *Table {
 	table := NewTable(Partition{})
 	for _, s := range segments {
@@ -70,7 +70,7 @@ func TestReadersKeepTheirSegments(t *testing.T) {
 	}
 }
 
-// BenchmarkApply copies a million segments, and deletes them from the oldest on.
+// BenchmarkApply uploads a million segments, and deletes them from the oldest on.
 func BenchmarkApply(b *testing.B) {
 	segments := make([]*Segment, 1_000_000)
 	for i := range segments {

@@ -27,7 +27,7 @@ func TestTieredLostLogWaitsForARealListing(t *testing.T) {
 }
 
 // An earlier release accepted the storage class GLACIER, and a lifecycle rule can archive objects, too.
-func TestTieredCopiesGoOnAfterArchivedSegments(t *testing.T) {
+func TestTieredUploadsGoOnAfterArchivedSegments(t *testing.T) {
 	runTiered(t, 1, func(c *tieredCase) {
 		c.fill()
 		for _, key := range c.objects() {

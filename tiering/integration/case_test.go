@@ -29,7 +29,7 @@ const (
 )
 
 // tieredCase is a simulation without random faults. Its topic has one partition, whose segments have ten records of 75
-// bytes. The disks keep only what has no copy. The methods end the test if they fail.
+// bytes. The disks keep only what is not uploaded. The methods end the test if they fail.
 type tieredCase struct {
 	*tieredCluster
 	leader *simulator.Node
@@ -206,7 +206,7 @@ func (c *tieredCase) readsFrom(start int, all []string) {
 	}
 }
 
-// lastTiered sends one ListOffsets for the last offset that has a copy.
+// lastTiered sends one ListOffsets for the last offset that is uploaded.
 func (c *tieredCase) lastTiered() (int64, error) {
 	w := c.NewWire()
 	defer w.Close()

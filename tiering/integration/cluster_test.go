@@ -22,7 +22,7 @@ import (
 const (
 	storeHost    = "store"
 	storeAddress = "127.0.0.1:9000" // in the simulated network
-	// tierLimit is how long copies and deletions may take after the last fault. A request may have to time out first.
+	// tierLimit is how long uploads and deletions may take after the last fault. A request may have to time out first.
 	tierLimit = 3 * time.Minute
 )
 
@@ -129,7 +129,7 @@ func (s *tieredCluster) leftDisks(partition int32, offset int64, brokers ...*sim
 	}
 	for _, b := range brokers {
 		if log := b.MainLog(partition); log != nil {
-			s.Note("%s: start %d, local start %d, copied %d, %+v, %+v", b.Name(), log.StartOffset(), log.LocalStartOffset(), log.Tier.Copied(), log.Tier.Lineage(), log.Tier.Backlog())
+			s.Note("%s: start %d, local start %d, uploaded %d, %+v, %+v", b.Name(), log.StartOffset(), log.LocalStartOffset(), log.Tier.Uploaded(), log.Tier.Lineage(), log.Tier.Backlog())
 		}
 	}
 	return false

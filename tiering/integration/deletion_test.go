@@ -41,7 +41,7 @@ func TestTieredRetentionNeedsThePolicyDelete(t *testing.T) {
 	})
 }
 
-// Each byte counts once: if it is both local and remote (KAFKA-20732), and if two leaders have copied it.
+// Each byte counts once: if it is both local and remote (KAFKA-20732), and if two leaders have uploaded it.
 func TestTieredRetentionByBytes(t *testing.T) {
 	runTiered(t, 3, func(c *tieredCase) {
 		c.alter(simulator.MainTopic, "retention.bytes=3000", "local.retention.bytes=3000") // 40 records
@@ -51,7 +51,7 @@ func TestTieredRetentionByBytes(t *testing.T) {
 		c.has(0, 0, 3)
 		c.leader.Kill()
 		c.awaitLeader(2)
-		c.has(0, 0, 4) // 22 to 29 have two copies
+		c.has(0, 0, 4) // 22 to 29 are in two remote segments
 		values = append(values, c.write("next", 14)...)
 		c.has(0, 2, 5)
 		c.restart()
@@ -68,7 +68,7 @@ func TestTieredDeleteRecords(t *testing.T) {
 		c.store.SetFault(buckettest.Denied)
 		c.deleteRecords(simulator.MainTopic, 19)
 		c.reports(tierstatus.Delete, tierstatus.Denied, "")
-		c.segmentsBecome(deleting, copied, copied)
+		c.segmentsBecome(deleting, uploaded, uploaded)
 		c.metrics(map[string]int{"remotedeletelagsegments": 1, "remotedeletelagbytes": 750})
 		simulator.Scrape(c.T, c.leader.Broker()).ExpectEqualSums(c.T, ".*remotedeleteerrors_total", ".*remotedeleterequests_total")
 		c.restart()
@@ -78,7 +78,7 @@ func TestTieredDeleteRecords(t *testing.T) {
 
 		c.store.SetFault(buckettest.Denied)
 		values = append(values, c.write("more", 30)...)
-		c.deleteRecords(simulator.MainTopic, 55) // above all copies
+		c.deleteRecords(simulator.MainTopic, 55) // above all remote segments
 		c.store.Inject(nil)
 		c.has(55, 60, 1)
 		c.readsFrom(55, values)

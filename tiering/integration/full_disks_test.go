@@ -69,7 +69,7 @@ func (c fullCase) send(topic string, size int) error {
 	return c.once.ProduceSync(c.T.Context(), &kgo.Record{Topic: topic, Value: make([]byte, size)}).FirstErr()
 }
 
-// sendMany writes records of 100 kB, and lets the followers copy them.
+// sendMany writes records of 100 kB, and lets the followers replicate them.
 func (c fullCase) sendMany(topic string, n int) {
 	for range n {
 		c.check(c.send(topic, 100_000))
@@ -162,7 +162,7 @@ func TestFullDisksEmptyAfterKills(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.store.Inject(nil)
 		for _, id := range c.ids[1:] {
-			c.await("the copied segments leave the disk", func() bool { return c.logOn(id, "archive").LocalStartOffset() == 30 })
+			c.await("the uploaded segments leave the disk", func() bool { return c.logOn(id, "archive").LocalStartOffset() == 30 })
 		}
 		c.Nodes[0].Start()
 		c.await("broker 1 runs", func() bool { return c.Nodes[0].Broker() != nil })
@@ -230,10 +230,10 @@ func TestFullFollowersFreeTheCommittedPartOfASegment(t *testing.T) {
 func TestRemoteSegmentsAreDeletedOnFullDisks(t *testing.T) {
 	forOneAndThree(t, func(c fullCase) {
 		c.write("old", 35)
-		c.await("three copies", func() bool { return len(c.objects()) == 9 })
+		c.await("three uploads", func() bool { return len(c.objects()) == 9 })
 		c.fillDisks(c.ids...)
 		c.deleteRecords(simulator.MainTopic, 10)
-		c.await("two copies", func() bool { return len(c.objects()) == 6 })
+		c.await("two uploads", func() bool { return len(c.objects()) == 6 })
 		simulator.DeleteTopic(c.T, c.kafka, simulator.MainTopic)
 		c.emptied()
 	})
@@ -249,7 +249,7 @@ func TestFullFollowerDeletesRecords(t *testing.T) {
 		c.sendMany("events", 3)
 		time.Sleep(time.Minute)
 		if left := c.reserveOf(3); left < smallReserve-256<<10 || c.logOn(3, "events").EndOffset() != 32 {
-			c.T.Errorf("the follower has copied the records of a producer, and its reserve has %d bytes", left)
+			c.T.Errorf("the follower has replicated the records of a producer, and its reserve has %d bytes", left)
 		}
 		c.deleteRecords("events", 30)
 		c.awaitRoom("events")
@@ -387,10 +387,10 @@ func TestRelayLeavesFullDisks(t *testing.T) {
 		if n := c.logOn(3, "far").EndOffset(); n != 0 {
 			c.T.Fatalf("the target has %d records too early", n)
 		}
-		c.await("the copy arrives", func() bool { return c.logOn(3, "far").EndOffset() == 1 })
+		c.await("the forwarded record arrives", func() bool { return c.logOn(3, "far").EndOffset() == 1 })
 		time.Sleep(someRounds)
 		if n := c.logOn(1, "near").EndOffset(); n != 0 {
-			c.T.Errorf("a full target has taken %d copies", n)
+			c.T.Errorf("a full target has taken %d forwarded records", n)
 		}
 	})
 }

@@ -53,7 +53,7 @@ func (c *tieredCase) lead(replicas ...int32) {
 	c.awaitLeader(replicas[0])
 }
 
-// tiersCompletely copies the log of broker 1 to broker 2, and lets one of them upload it. Then both disks must be empty,
+// tiersCompletely replicates the log of broker 1 to broker 2, and lets one of them upload it. Then both disks must be empty,
 // and each broker and a new replica must serve all records, from every third offset.
 func (c *tieredCase) tiersCompletely(uploader int32) {
 	start, end := c.leader.MainLog(0).StartOffset(), c.leader.MainLog(0).EndOffset()
@@ -83,7 +83,7 @@ func (c *tieredCase) tiersCompletely(uploader int32) {
 	for _, key := range c.objects() {
 		if name := filepath.Base(key); strings.HasSuffix(name, ".log") {
 			if starts[name[:20]] || len(c.store.Object(key)) == 0 {
-				c.T.Errorf("%s is empty, or a second copy", key)
+				c.T.Errorf("%s is empty, or a second upload", key)
 			}
 			starts[name[:20]] = true
 		}
@@ -143,13 +143,13 @@ func TestTieredOldFormats(t *testing.T) {
 	}
 }
 
-// Another broker deletes each copy at once, so the same segment is due again and again.
-func TestTieredRepeatedCopiesBecomeRare(t *testing.T) {
+// Another broker deletes each remote segment at once, so the same segment is due again and again.
+func TestTieredRepeatedUploadsBecomeRare(t *testing.T) {
 	simulator.SkipLong(t)
 	runTiered(t, 1, func(c *tieredCase) {
 		c.alter(simulator.MainTopic, "local.retention.bytes=-2")
 		c.write("kept", 15)
-		c.segmentsBecome(copied)
+		c.segmentsBecome(uploaded)
 		added, isDeleted := map[remote.SegmentID]*remote.Segment{}, map[remote.SegmentID]bool{}
 		for range 120 {
 			for batch := range simulator.BatchesOf(simulator.LogOf(c.leader.Disk, protocol.TopicPartition{Topic: metadataTopic})) {
@@ -166,6 +166,6 @@ func TestTieredRepeatedCopiesBecomeRare(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		time.Sleep(2 * time.Minute)
-		c.expectCopyAfter(mergeDeletionStarts(c.segments()), 4, 10, deleted)
+		c.expectUploadAfter(mergeDeletionStarts(c.segments()), 4, 10, deleted)
 	})
 }

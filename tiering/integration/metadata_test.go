@@ -59,7 +59,7 @@ func TestTieredMetadataLostWhileFollowed(t *testing.T) {
 		values := c.fill()
 		c.leader = c.Nodes[2]
 		c.restart(metadataFolder)
-		c.segmentsBecome(copied, copied, copied)
+		c.segmentsBecome(uploaded, uploaded, uploaded)
 		c.readsFrom(0, values)
 	})
 }
@@ -127,7 +127,7 @@ func TestTieredSearchLeavesAFailedUploadAlone(t *testing.T) {
 			return buckettest.None
 		})
 		values = append(values, c.write("more", 10)...)
-		c.segmentsBecome(abandoned, copied, copied, copied, copied)
+		c.segmentsBecome(abandoned, uploaded, uploaded, uploaded, uploaded)
 		c.has(0, 40, 4)
 		c.readsFrom(0, values)
 	})

@@ -16,7 +16,7 @@ import (
 const segmentBytes, retentionBytes = 1500, 4000
 
 // TestTieredRetentionInBubble deletes remote segments during random faults. Afterwards each partition has about
-// retention.bytes, all of which can be read, and the store has only the objects of finished copies.
+// retention.bytes, all of which can be read, and the store has only the objects of finished uploads.
 func TestTieredRetentionInBubble(t *testing.T) {
 	simulator.SkipLong(t)
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
@@ -52,7 +52,7 @@ func TestTieredRetentionInBubble(t *testing.T) {
 
 func (s *tieredCluster) checkRetained(partition int32) bool {
 	var p tierstatus.Partition
-	if !s.WithinEvery(time.Second, tierLimit, fmt.Sprint("the store has only the copies of partition ", partition), func() bool {
+	if !s.WithinEvery(time.Second, tierLimit, fmt.Sprint("the store has only the remote segments of partition ", partition), func() bool {
 		before, objects := p, strings.Count(strings.Join(s.objects(), " "), fmt.Sprintf("/%d/", partition))
 		p = s.statusOf(partition)
 		rests := p.Start == before.Start && p.End == before.End && p.Copied == before.Copied && p.BehindSegments == 0

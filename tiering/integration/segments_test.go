@@ -14,19 +14,19 @@ import (
 type lifecycle string
 
 const (
-	copying  lifecycle = "copy started"
-	copied             = copying + ", copy finished"
-	deleting           = copied + ", deletion started"
-	deleted            = deleting + ", deletion finished"
+	uploading lifecycle = "upload started"
+	uploaded            = uploading + ", upload finished"
+	deleting            = uploaded + ", deletion started"
+	deleted             = deleting + ", deletion finished"
 
-	// A copy that fails is deleted without having finished.
-	abandoning = copying + ", deletion started"
+	// An upload that fails is deleted without having finished.
+	abandoning = uploading + ", deletion started"
 	abandoned  = abandoning + ", deletion finished"
 )
 
 var stateNames = map[remote.State]lifecycle{
-	remote.CopyStarted:    "copy started",
-	remote.CopyFinished:   "copy finished",
+	remote.CopyStarted:    "upload started",
+	remote.CopyFinished:   "upload finished",
 	remote.DeleteStarted:  "deletion started",
 	remote.DeleteFinished: "deletion finished",
 }
@@ -57,16 +57,16 @@ func (c *tieredCase) segmentsBecome(want ...lifecycle) {
 	c.becomes(fmt.Sprintf(format, want), func() string { return fmt.Sprintf(format, c.segments()) })
 }
 
-// expectCopyAfter checks that the last segment is copied, and that all earlier ones have ended in the same way. least and
+// expectUploadAfter checks that the last segment is uploaded, and that all earlier ones have ended in the same way. least and
 // most bound their number.
-func (c *tieredCase) expectCopyAfter(segments []lifecycle, least, most int, earlier lifecycle) {
+func (c *tieredCase) expectUploadAfter(segments []lifecycle, least, most int, earlier lifecycle) {
 	c.T.Helper()
 	for n := least; n <= most; n++ {
-		if slices.Equal(segments, append(slices.Repeat([]lifecycle{earlier}, n), copied)) {
+		if slices.Equal(segments, append(slices.Repeat([]lifecycle{earlier}, n), uploaded)) {
 			return
 		}
 	}
-	c.T.Errorf("the segments are %q, want %d to %d times %q, and then %q", segments, least, most, earlier, copied)
+	c.T.Errorf("the segments are %q, want %d to %d times %q, and then %q", segments, least, most, earlier, uploaded)
 }
 
 // mergeDeletionStarts counts it as one start if several brokers have started the deletion of a segment.

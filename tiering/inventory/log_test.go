@@ -47,14 +47,14 @@ func must(t *testing.T, err error) {
 // history has the first offset of each leader epoch.
 type history map[int32]int64
 
-// copied is a segment that a leader with a certain history has uploaded.
-type copied struct {
+// uploaded is a segment that a leader with a certain history has uploaded.
+type uploaded struct {
 	start, end  int64
 	history     history
 	badSnapshot bool
 }
 
-func newStore(t *testing.T, beforeRead func() error, segments []copied) *objects.Store {
+func newStore(t *testing.T, beforeRead func() error, segments []uploaded) *objects.Store {
 	disk := vfstest.NewMem()
 	must(t, disk.MkdirAll("/bucket", 0o700))
 	b, err := bucket.Open(remoteconfig.Store{Folder: "/bucket"}, bucket.Env{FS: disk})
@@ -83,17 +83,17 @@ func newStore(t *testing.T, beforeRead func() error, segments []copied) *objects
 func TestLogs(t *testing.T) {
 	first := history{0: 0}
 	for name, c := range map[string]struct {
-		segments []copied
+		segments []uploaded
 		want     string
 	}{
-		"overlaps":                    {[]copied{{0, 49, first, false}, {10, 19, first, false}, {40, 69, history{0: 0, 1: 60}, false}}, "0-70 epoch 1"},
-		"a gap of one offset":         {[]copied{{0, 8, first, false}, {10, 19, first, false}}, "10-20 epoch 0 below-gap@0"},
-		"an unclean election":         {[]copied{{0, 49, first, false}, {50, 99, first, false}, {30, 39, history{0: 0, 2: 30}, false}}, "0-40 epoch 2 diverged@50"},
-		"foreign records fill no gap": {[]copied{{0, 49, first, false}, {40, 59, history{0: 0, 2: 30}, false}}, "40-60 epoch 2 below-gap@0"},
-		"a foreign epoch between":     {[]copied{{0, 9, first, false}, {10, 99, history{0: 0, 1: 10}, false}, {10, 29, history{0: 0, 2: 20}, false}}, "0-30 epoch 2 diverged@10"},
-		"DeleteRecords":               {[]copied{{0, 9, first, false}, {10, 19, first, false}, {20, 29, history{0: 15}, false}}, "15-30 epoch 0 deleted@0"},
-		"a damaged last snapshot":     {[]copied{{0, 9, first, false}, {10, 19, history{0: 0, 3: 15}, true}}, "0-10 epoch 3 unreadable@10"},
-		"nothing usable":              {[]copied{{5, 9, first, true}}, "0-0 epoch 0 unreadable@5"},
+		"overlaps":                    {[]uploaded{{0, 49, first, false}, {10, 19, first, false}, {40, 69, history{0: 0, 1: 60}, false}}, "0-70 epoch 1"},
+		"a gap of one offset":         {[]uploaded{{0, 8, first, false}, {10, 19, first, false}}, "10-20 epoch 0 below-gap@0"},
+		"an unclean election":         {[]uploaded{{0, 49, first, false}, {50, 99, first, false}, {30, 39, history{0: 0, 2: 30}, false}}, "0-40 epoch 2 diverged@50"},
+		"foreign records fill no gap": {[]uploaded{{0, 49, first, false}, {40, 59, history{0: 0, 2: 30}, false}}, "40-60 epoch 2 below-gap@0"},
+		"a foreign epoch between":     {[]uploaded{{0, 9, first, false}, {10, 99, history{0: 0, 1: 10}, false}, {10, 29, history{0: 0, 2: 20}, false}}, "0-30 epoch 2 diverged@10"},
+		"DeleteRecords":               {[]uploaded{{0, 9, first, false}, {10, 19, first, false}, {20, 29, history{0: 15}, false}}, "15-30 epoch 0 deleted@0"},
+		"a damaged last snapshot":     {[]uploaded{{0, 9, first, false}, {10, 19, history{0: 0, 3: 15}, true}}, "0-10 epoch 3 unreadable@10"},
+		"nothing usable":              {[]uploaded{{5, 9, first, true}}, "0-0 epoch 0 unreadable@5"},
 	} {
 		store := newStore(t, func() error { return nil }, c.segments)
 		topics, err := List(t.Context(), store)
@@ -116,9 +116,9 @@ func TestLogs(t *testing.T) {
 
 func TestSlowStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var all []copied
+		var all []uploaded
 		for offset := range int64(3 * parallelReads) {
-			all = append(all, copied{start: offset, end: offset, history: history{0: 0}})
+			all = append(all, uploaded{start: offset, end: offset, history: history{0: 0}})
 		}
 		store := newStore(t, func() error { time.Sleep(time.Second); return nil }, all)
 		began := time.Now()
@@ -138,7 +138,7 @@ func TestFailingStoreIsNoDamage(t *testing.T) {
 				return errAway
 			}
 			return nil
-		}, []copied{{history: history{0: 0}}})
+		}, []uploaded{{history: history{0: 0}}})
 		if _, err := Segments(t.Context(), store, &partition); !errors.Is(err, errAway) {
 			t.Errorf("a lasting failure: %v", err)
 		}
@@ -150,7 +150,7 @@ func TestFailingStoreIsNoDamage(t *testing.T) {
 
 // The later upload knows of DeleteRecords. A copy of the bucket has given the earlier one the newer objects.
 func TestLastUploadIsFoundByItsManifest(t *testing.T) {
-	store := newStore(t, func() error { return nil }, []copied{{0, 9, history{0: 0}, false}, {0, 9, history{0: 5}, false}})
+	store := newStore(t, func() error { return nil }, []uploaded{{0, 9, history{0: 0}, false}, {0, 9, history{0: 5}, false}})
 	topics, err := List(t.Context(), store)
 	must(t, err)
 	uploads := topics[0].Uploads

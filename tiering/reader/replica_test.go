@@ -129,7 +129,7 @@ func eachKafkaFile(t testing.TB, folder string, visit func(name string, data []b
 // takeOverKafka loads Kafka's objects, metadata and logs, and returns the partitions by their names.
 func (w *world) takeOverKafka() map[string]*replica.Partition {
 	eachKafkaFile(w, "bucket", func(name string, data []byte) { w.must(w.Bucket.Put(w.Context(), name, bytes.NewReader(data), -1)) })
-	fsys, copied := vfstest.NewMem(), map[remote.Partition]int64{}
+	fsys, uploaded := vfstest.NewMem(), map[remote.Partition]int64{}
 	eachKafkaFile(w, "logs", func(name string, data []byte) {
 		if !strings.HasPrefix(name, "__") {
 			w.must(fsys.MkdirAll(filepath.Dir("/logs/"+name), 0o755))
@@ -143,14 +143,14 @@ func (w *world) takeOverKafka() map[string]*replica.Partition {
 				decoded, err := remote.Decode(r.Value)
 				w.must(err)
 				w.TableOf(*decoded.Partition).Apply(decoded)
-				copied[*decoded.Partition] = max(copied[*decoded.Partition], decoded.End)
+				uploaded[*decoded.Partition] = max(uploaded[*decoded.Partition], decoded.End)
 			}
 		}
 	})
 	replicas, partitions := w.replicas(fsys, 10000), map[string]*replica.Partition{}
-	for id, offset := range copied {
+	for id, offset := range uploaded {
 		p, log := w.lead(replicas, id, 0)
-		log.Tier.SetCopied(offset, 0)
+		log.Tier.SetUploaded(offset, 0)
 		partitions[id.TopicPartition.String()] = p
 	}
 	return partitions

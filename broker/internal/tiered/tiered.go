@@ -100,8 +100,8 @@ func New(cfg Config) (_ *Storage, err error) {
 		},
 	})
 	uploads := cfg.Sizes.Uploads()
-	if settings.CopiersGiven { // the user has chosen the number of concurrent uploads
-		uploads = settings.Copiers
+	if settings.UploadersGiven { // the user has chosen the number of concurrent uploads
+		uploads = settings.Uploaders
 	}
 	s.Manager = tiering.New(tiering.Config{
 		BrokerID:     cfg.BrokerID,

@@ -22,7 +22,7 @@ func CheckOffsets(l *commitlog.Log) error {
 			"0 ≤ base ≤ local start ≤ max(base, start) ≤ high watermark",
 			[]int64{0, l.BaseOffset(), l.LocalStartOffset(), max(l.BaseOffset(), l.StartOffset()), l.HighWatermark()},
 		},
-		{"−1 ≤ copied ≤ end − 1", []int64{-1, l.Tier.Copied(), end - 1}},
+		{"−1 ≤ uploaded ≤ end − 1", []int64{-1, l.Tier.Uploaded(), end - 1}},
 		{"0 ≤ synced ≤ end", []int64{0, l.Flusher.SyncedOffset(), end}},
 		// The recovery point is not compared with synced: it may be higher in a log that has just replaced another one.
 		{"0 ≤ recovery point ≤ end", []int64{0, l.Flusher.RecoveryPoint(), end}},

@@ -172,7 +172,7 @@ func (r *Tier) Offload(t testing.TB, tp protocol.TopicPartition, log *commitlog.
 	t.Helper()
 	p := remote.Partition{TopicPartition: tp, TopicID: log.Metadata.TopicID()}
 	for {
-		f, err := log.Tier.Open(log.Tier.Copied() + 1)
+		f, err := log.Tier.Open(log.Tier.Uploaded() + 1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -195,7 +195,7 @@ func (r *Tier) Offload(t testing.TB, tp protocol.TopicPartition, log *commitlog.
 			TxnIndex:    f.TxnIndex,
 		})
 		f.Release()
-		log.Tier.SetCopied(s.End, s.Epochs[len(s.Epochs)-1].Epoch)
+		log.Tier.SetUploaded(s.End, s.Epochs[len(s.Epochs)-1].Epoch)
 	}
 	if _, err := log.Retention.DeleteExpired(time.Now()); err != nil {
 		t.Fatal(err)

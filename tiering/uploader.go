@@ -14,13 +14,13 @@ import (
 // credentials allow uploads, but no deletions.
 const cleanupTime = 5 * time.Minute
 
-// copier uploads the sealed segments of a leader's log. An upload enters the table in the state CopyStarted. When all its objects are
-// stored, the copier changes the state to CopyFinished.
+// uploader uploads the sealed segments of a leader's log. An upload enters the table in the state CopyStarted. When all its objects are
+// stored, the uploader changes the state to CopyFinished.
 //
-// Even a failed upload takes space in __remote_log_metadata for good, so the copier avoids uploads that are bound to fail. After a
+// Even a failed upload takes space in __remote_log_metadata for good, so the uploader avoids uploads that are bound to fail. After a
 // failure, it first tries to delete the objects of the failed upload, because a successful deletion shows that the store works again.
 // It retries that for up to cleanupTime, and uploads nothing meanwhile.
-type copier struct {
+type uploader struct {
 	// These fields track the latest upload, and may be nil.
 	storedUpload   *remote.Segment // its objects are stored, but its state is not CopyFinished yet
 	finishedUpload *remote.Segment // its state is CopyFinished; nil again once detectVanishedUpload has found it missing
@@ -31,11 +31,11 @@ type copier struct {
 }
 
 // run uploads the segments that are due. After stepTime it stops and returns more = true, so that the round can go on to deletions.
-func (c *copier) run(ctx context.Context, r *round) (more bool, err error) {
-	if err := c.settleLastUpload(ctx, r); err != nil {
+func (u *uploader) run(ctx context.Context, r *round) (more bool, err error) {
+	if err := u.settleLastUpload(ctx, r); err != nil {
 		return false, err
 	}
-	if err := c.backoff.check(); err != nil {
+	if err := u.backoff.check(); err != nil {
 		return false, err
 	}
 	if !r.log.Tier.Enabled() {
@@ -49,15 +49,15 @@ func (c *copier) run(ctx context.Context, r *round) (more bool, err error) {
 	if age := r.segmentStore.settings().UploadAfter; age > 0 {
 		rollErr = localError(r.log.Tier.RollIfOlder(age, time.Now()))
 	}
-	more, err = c.uploadBacklog(ctx, r)
+	more, err = u.uploadBacklog(ctx, r)
 	return more, errors.Join(err, rollErr)
 }
 
 // uploadBacklog uploads segments until none is due, or stepTime is over.
-func (c *copier) uploadBacklog(ctx context.Context, r *round) (more bool, _ error) {
+func (u *uploader) uploadBacklog(ctx context.Context, r *round) (more bool, _ error) {
 	// Normally only whole, committed segments are uploaded. If records stay uncommitted for long, the followers' disks are
 	// perhaps full. The committed part of a segment is then uploaded, so that the followers can delete it and make room.
-	stalled := c.stall.lasts(r.log.HighWatermark(), r.log.EndOffset(), time.Now())
+	stalled := u.stall.lasts(r.log.HighWatermark(), r.log.EndOffset(), time.Now())
 	began := time.Now()
 	for time.Since(began) < stepTime {
 		b := r.log.Tier.Backlog()
@@ -65,15 +65,15 @@ func (c *copier) uploadBacklog(ctx context.Context, r *round) (more bool, _ erro
 		if !whole && !stalled {
 			return false, nil
 		}
-		if err := c.detectVanishedUpload(r); err != nil {
+		if err := u.detectVanishedUpload(r); err != nil {
 			return false, err
 		}
-		copied, err := c.copyNext(ctx, r, whole)
-		if !copied { // the upload has failed, or there was nothing to upload
+		uploaded, err := u.uploadNext(ctx, r, whole)
+		if !uploaded { // the upload has failed, or there was nothing to upload
 			return false, err
 		}
 		if !whole { // one upload of a part is enough for this round
-			c.stall.noteCopy(time.Now())
+			u.stall.noteUpload(time.Now())
 			return false, nil
 		}
 	}
@@ -81,23 +81,23 @@ func (c *copier) uploadBacklog(ctx context.Context, r *round) (more bool, _ erro
 }
 
 // settleLastUpload finishes the last upload if it was stored, or deletes it if it failed. After an error the next upload must wait.
-func (c *copier) settleLastUpload(ctx context.Context, r *round) error {
-	if c.storedUpload != nil {
-		if err := c.finishUpload(ctx, r); err != nil {
+func (u *uploader) settleLastUpload(ctx context.Context, r *round) error {
+	if u.storedUpload != nil {
+		if err := u.finishUpload(ctx, r); err != nil {
 			return err
 		}
 	}
-	if c.failedUpload == nil {
+	if u.failedUpload == nil {
 		return nil
 	}
-	deleteErr := deleteUnfinished(ctx, r, c.failedUpload)
-	if deleteErr != nil && time.Since(c.backoff.failedAt) < cleanupTime {
-		if uploadErr := c.backoff.err; causeOf(deleteErr) == causeOf(uploadErr) {
+	deleteErr := deleteUnfinished(ctx, r, u.failedUpload)
+	if deleteErr != nil && time.Since(u.backoff.failedAt) < cleanupTime {
+		if uploadErr := u.backoff.err; causeOf(deleteErr) == causeOf(uploadErr) {
 			return uploadErr // the same fault persists, so keep reporting it in the same words
 		}
 		return fmt.Errorf("clean up after a failed upload: %w", deleteErr)
 	}
-	c.failedUpload = nil // if objects are left, the expirer deletes them later
+	u.failedUpload = nil // if objects are left, the expirer deletes them later
 	return nil
 }
 
@@ -115,18 +115,18 @@ func deleteUnfinished(ctx context.Context, r *round, s *remote.Segment) error {
 }
 
 // detectVanishedUpload begins a backoff and returns an error if the last upload has vanished from the table. That happens if
-// the metadata topic loses records, or another leader deletes the segment. Without the backoff, the copier would upload the same
+// the metadata topic loses records, or another leader deletes the segment. Without the backoff, the uploader would upload the same
 // segment again at once.
-func (c *copier) detectVanishedUpload(r *round) error {
-	s := c.finishedUpload
-	// Tier.Copied is the last offset that is uploaded according to the table. All is well if it has reached the upload's last
+func (u *uploader) detectVanishedUpload(r *round) error {
+	s := u.finishedUpload
+	// Tier.Uploaded is the last offset that is uploaded according to the table. All is well if it has reached the upload's last
 	// offset, or if the uploaded records are deleted.
-	if s == nil || s.End <= r.log.Tier.Copied() || s.End < r.log.StartOffset() {
+	if s == nil || s.End <= r.log.Tier.Uploaded() || s.End < r.log.StartOffset() {
 		return nil
 	}
-	c.finishedUpload = nil
+	u.finishedUpload = nil
 	// The message reads: "__remote_log_metadata is not available: it has lost <the segment> or an earlier one, ...".
 	err := fmt.Errorf("%w: it has lost %v or an earlier one, or another leader has deleted it", catalog.ErrUnavailable, s)
-	c.backoff.recordFailure(err)
+	u.backoff.recordFailure(err)
 	return err
 }

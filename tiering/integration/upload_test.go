@@ -19,11 +19,11 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 )
 
-func TestTieredSegmentStaysUntilItsCopyIsRecorded(t *testing.T) {
+func TestTieredSegmentStaysUntilItsUploadIsRecorded(t *testing.T) {
 	runTiered(t, 2, func(c *tieredCase) {
 		c.fail(http.MethodPut, "manifest", buckettest.Hang)
 		values := c.write("kept", 15)
-		c.segmentsBecome(copying)
+		c.segmentsBecome(uploading)
 		c.alter(metadataTopic, "max.message.bytes=20")
 		c.store.Inject(nil)
 		c.reports(tierstatus.Copy, tierstatus.Metadata, "MESSAGE_TOO_LARGE")
@@ -33,7 +33,7 @@ func TestTieredSegmentStaysUntilItsCopyIsRecorded(t *testing.T) {
 		}
 		c.alter(metadataTopic, "max.message.bytes=100000")
 		c.leftDisks(0, 9, c.Nodes...)
-		c.segmentsBecome(copied) // no second upload
+		c.segmentsBecome(uploaded) // no second upload
 		c.readsFrom(0, values)
 	})
 }
@@ -49,7 +49,7 @@ func TestTieredOutageAddsFewRecords(t *testing.T) {
 		c.has(0, 0, 0)
 		c.metrics(map[string]int{"remotecopyerrors_total": 2, "remotecopybytes_total": 0, "remotecopylagsegments": 2, "remotecopylagbytes": 1500})
 		c.store.Inject(nil)
-		c.segmentsBecome(abandoned, abandoned, copied, copied)
+		c.segmentsBecome(abandoned, abandoned, uploaded, uploaded)
 		c.has(0, 20, 2)
 		c.recovers()
 		c.metrics(map[string]int{
@@ -68,7 +68,7 @@ func TestTieredRefusedUploadsBecomeRare(t *testing.T) {
 		c.store.Inject(nil)
 		c.has(0, 10, 1)
 		time.Sleep(time.Minute)
-		c.expectCopyAfter(c.segments(), 5, 25, abandoned)
+		c.expectUploadAfter(c.segments(), 5, 25, abandoned)
 	})
 }
 
@@ -76,14 +76,14 @@ func TestTieredInterruptedUploadIsDeleted(t *testing.T) {
 	runTiered(t, 1, func(c *tieredCase) {
 		c.fail(http.MethodPut, "manifest", buckettest.Hang)
 		c.write("kept", 15)
-		c.segmentsBecome(copying)
+		c.segmentsBecome(uploading)
 		key := c.objects()[0]
 		c.leader.Kill()
 		c.store.Inject(nil)
 		c.restart()
-		c.segmentsBecome(abandoning, copied)
+		c.segmentsBecome(abandoning, uploaded)
 		c.store.SetObject(key, []byte("a late upload"))
-		c.segmentsBecome(abandoned, copied)
+		c.segmentsBecome(abandoned, uploaded)
 		c.has(0, 10, 1)
 	})
 }
@@ -97,11 +97,11 @@ func TestTieredWritesWaitForSlowFollowers(t *testing.T) {
 		c.write("roll", 1)
 		time.Sleep(2 * time.Second)
 		heal()
-		c.segmentsBecome(copied)
+		c.segmentsBecome(uploaded)
 	}, "gracchus.failover.timeout.ms=0") // else the broken link moves the leader
 }
 
-func TestTieredCopyQuota(t *testing.T) {
+func TestTieredUploadQuota(t *testing.T) {
 	const quota = "remote.log.manager.copy.max.bytes.per.second"
 	runTiered(t, 1, func(c *tieredCase) {
 		setQuota := func(value string) {
@@ -163,8 +163,8 @@ func TestTieredUploadAfterAnAge(t *testing.T) {
 		}
 		for range 3 {
 			time.Sleep(8 * time.Second)
-			if got := c.segments(); !slices.Equal(got, []lifecycle{copied}) {
-				c.T.Fatalf("the segments are %q, want one that is copied", got)
+			if got := c.segments(); !slices.Equal(got, []lifecycle{uploaded}) {
+				c.T.Fatalf("the segments are %q, want one that is uploaded", got)
 			}
 		}
 	}, "gracchus.remote.upload.ms=10000", "remote.log.manager.task.interval.ms=600000")
@@ -175,7 +175,7 @@ func TestTieredStopWhileTheStoreHangs(t *testing.T) {
 		c.fill()
 		c.fail(http.MethodPut, "log", buckettest.Hang)
 		c.write("more", 10)
-		c.segmentsBecome(copied, copied, copied, copying)
+		c.segmentsBecome(uploaded, uploaded, uploaded, uploading)
 		c.store.SetFault(buckettest.Hang)
 		c.kafka.AddConsumeTopics(simulator.MainTopic)
 		time.Sleep(time.Second)
@@ -205,7 +205,7 @@ func TestTieredStorageOffStartsNothing(t *testing.T) {
 	})
 }
 
-func TestTieredCopiesStopInAnotherStore(t *testing.T) {
+func TestTieredUploadsStopInAnotherStore(t *testing.T) {
 	runTiered(t, 1, func(c *tieredCase) {
 		c.fill()
 		c.fail(http.MethodGet, "", buckettest.Missing)
