@@ -109,7 +109,7 @@ func TestCruiseControlInBubble(t *testing.T) {
 		ends.Each(func(o kadm.ListedOffset) { left += o.Offset })
 
 		ofBroker := map[int32]map[int64]map[byte]float64{1: {}, 2: {}} // by broker, time and id
-		var records, copied float64                                    // in all reports of a topic
+		var records, replicated float64                                // in all reports of a topic
 		sizes := map[int32]int{}
 		for left > 0 {
 			fetches := reader.PollFetches(t.Context())
@@ -125,7 +125,7 @@ func TestCruiseControlInBubble(t *testing.T) {
 					}
 					ofBroker[m.broker][m.at][m.id] = m.value
 					if m.id == 6 {
-						copied += m.value * 20
+						replicated += m.value * 20
 					}
 				case m.topic != "a_b": // the metrics of Kafka have no dots in names of topics
 				case m.id == 15:
@@ -145,8 +145,8 @@ func TestCruiseControlInBubble(t *testing.T) {
 				}
 			}
 		}
-		if records < 11.99 || records > 12.01 || copied < 100 || len(sizes) != 4 {
-			t.Errorf("%v records were reported, want 12; %v bytes were copied; sizes of the partitions %v", records, copied, sizes)
+		if records < 11.99 || records > 12.01 || replicated < 100 || len(sizes) != 4 {
+			t.Errorf("%v records were reported, want 12; %v bytes were replicated; sizes of the partitions %v", records, replicated, sizes)
 		}
 	})
 }

@@ -65,7 +65,7 @@ type damagedCluster struct {
 	mu           sync.Mutex
 	written      int
 	acknowledged []placedRecord
-	destroyed    map[placedRecord]bool // a damage has removed their last copy
+	destroyed    map[placedRecord]bool // a damage has removed their last replica
 }
 
 // placedRecord is a record at its place. Each value is written only once.
@@ -293,7 +293,7 @@ func (c *damagedCluster) finish() {
 	if healed {
 		c.checkAcknowledged()
 	}
-	c.T.Logf("%d records acknowledged, %d destroyed with their last copy", len(c.acknowledged), len(c.destroyed))
+	c.T.Logf("%d records acknowledged, %d destroyed with their last replica", len(c.acknowledged), len(c.destroyed))
 	c.Report()
 }
 

@@ -278,7 +278,7 @@ func TestEvictedLeaderStopsFetching(t *testing.T) {
 		c.wantNil(c.write(c.client, c.leaderOf(led).ID, led))
 		time.Sleep(simulator.SessionTimeout)
 		if end := victim.MainLog(led).EndOffset(); end != 0 {
-			t.Errorf("the evicted broker has copied %d records", end)
+			t.Errorf("the evicted broker has replicated %d records", end)
 		}
 	})
 }

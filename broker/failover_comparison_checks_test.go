@@ -113,7 +113,7 @@ func (c comparison) checkFencedFor(p planPartition, producer *simulator.TimedPro
 }
 
 // mayBeHandedOver reports whether an operator has moved leaderships, and the last leader has the record. In such a move, ZooKeeper
-// names the successor first. The old leader then goes on until the successor has copied what it has acknowledged.
+// names the successor first. The old leader then goes on until the successor has replicated what it has acknowledged.
 func (c comparison) mayBeHandedOver(p planPartition, record simulator.TimedRecord) bool {
 	isPlanned := c.plan.has(faultReassignment) || c.plan.has(faultElection)
 	return isPlanned && record.IsIn(c.with.finalLogs[p.TopicPartition])

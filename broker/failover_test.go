@@ -203,7 +203,7 @@ func (c failoverCase) run(t *testing.T) {
 	s.Within(10*time.Second, "all are members and in sync", func() bool { return allAreMembers(s) && s.Everywhere(simulator.InSync) })
 	close(stop)
 	producing.Wait()
-	time.Sleep(time.Second) // the followers copy the last records
+	time.Sleep(time.Second) // the followers replicate the last records
 	if b := other.Broker(); b != nil {
 		if evictions := b.Parts().Failover.Status().Membership.Evictions; len(evictions) != c.evictions {
 			s.Violation("the evictions are %+v, want %d", evictions, c.evictions)

@@ -158,7 +158,7 @@ func TestLostDisks(t *testing.T) {
 			})
 			c.acknowledged = nil
 		},
-		"a reassignment does not delete the only copy": func(c *lostDisks) {
+		"a reassignment does not delete the only replica": func(c *lostDisks) {
 			c.stopInOrder(3)
 			c.setMinInSync(1)
 			c.stopInOrder(2, 1)

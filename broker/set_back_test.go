@@ -20,7 +20,7 @@ import (
 // TestSetBack sets the broker that has stopped last back from 500 records to 100. All 500 must survive, unless a script says otherwise.
 func TestSetBack(t *testing.T) {
 	scripts := map[string]func(c *lostDisks){
-		"a replica has copied the short log": func(c *lostDisks) {
+		"a replica has fetched the short log": func(c *lostDisks) {
 			c.setBackUnnoticed()
 			c.wipe(c.Nodes[2], "/a")
 			c.startInOrder(1, 3)

@@ -82,7 +82,7 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 	sizes := replica.Sizes{
 		Fetchers:      p.sizes.ReplicaFetchers,
 		ResponseBytes: p.sizes.ReplicaResponseBytes(),
-		CopySteps:     p.sizes.CopySteps(),
+		TransferSteps: p.sizes.TransferSteps(),
 		Workers:       p.sizes.LogWorkers(),
 	}
 	p.replicas, err = replica.New(p.tiering.AddTo(replica.Config{

@@ -341,7 +341,7 @@ func TestSkipGivesUpOnlyWhatWasSeen(t *testing.T) {
 	})
 }
 
-func TestFollowersGetPastTheOnlyCopyAfterASkip(t *testing.T) {
+func TestFollowersGetPastTheOnlyReplicaAfterASkip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		orders := useOrders(t, 2, 1, 2)
 		succeedLine(t, "", "config alter topic orders --add-config min.insync.replicas=2")

@@ -135,7 +135,7 @@ func (c *growingCluster) commitOffset(metadata string) error {
 	return kerr.ErrorForCode(c.ask(req).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
 }
 
-// fillOffsets commits so much that a throttle of 1kB holds the copy back for minutes.
+// fillOffsets commits so much that a throttle of 1kB holds the move back for minutes.
 func (c *growingCluster) fillOffsets() {
 	for range 100 {
 		poll.Within(time.Minute).UntilNil(c.t, "a commit", func() error { return c.commitOffset(strings.Repeat("x", 4000)) })

@@ -56,7 +56,7 @@ func TestVariablesOfOthersBesideBitnamisFile(t *testing.T) {
 func TestMisplacedSettingsStopTheStart(t *testing.T) {
 	const withTLS = " KAFKA_LISTENERS=PLAINTEXT://:1,SSL://:2 KAFKA_SSL_KEYSTORE_LOCATION=/kafka.jks KAFKA_SSL_KEYSTORE_PASSWORD=a"
 	for _, env := range []string{
-		// The broker would delete other records than the variable says, or keep fewer copies.
+		// The broker would delete other records than the variable says, or keep fewer replicas.
 		"KAFKA_CLEANUP_POLICY=compact",
 		"KAFKA_CLEANUP_POLICY=delete KAFKA_LOG_CLEANUP_POLICY=compact",
 		"KAFKA_RETENTION_MS=604800000 KAFKA_LOG_RETENTION_HOURS=1",

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// A copy goes on during one sync, waits before the next one, and gets each error.
+// A transfer goes on during one sync, waits before the next one, and gets each error.
 func TestBackgroundSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		results := []error{nil, syscall.EIO}

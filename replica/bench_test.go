@@ -29,7 +29,7 @@ func followerApply(tb testing.TB, n, size int) (apply func(), bytes int) {
 			record.Batch(rest).SetBaseOffset(next)
 			next++
 		}
-		if err := p.copier.applyFetched(r, next-int64(n), fetchedData{records: batches, highWatermark: next}); err != nil {
+		if err := p.replicator.applyFetched(r, next-int64(n), fetchedData{records: batches, highWatermark: next}); err != nil {
 			tb.Fatal(err)
 		}
 		if next%(1<<18) == 0 { // not to fill the disk

@@ -48,7 +48,7 @@ func (b *backlogs) isPaused() bool { return !b.pausedUntil.IsZero() }
 // partition into backlogs if it lags while competing producers are active. If the partition is in sync, it notes that producers
 // are active. lagBefore is the number of committed records that the log lacked before the response.
 func (f *fetcher) maybeBeginCatchUp(fp *fetchedPartition, bytes int, lagBefore int64) {
-	lagAfter := fp.partition.copier.lag.Load()
+	lagAfter := fp.partition.replicator.lag.Load()
 	switch {
 	case lagAfter == 0 && fp.role.log.MirrorState() == mirrorconfig.Following:
 		return // a mirror has copied these records from another cluster, so no producer waits for them
@@ -77,15 +77,15 @@ func (b *backlogs) mayFetch(fp *fetchedPartition) bool {
 // addProgress tells the pacer what a response has brought for a partition that is catching up. The partition leaves backlogs if it
 // has caught up. lagBefore is its lag before the response.
 func (b *backlogs) addProgress(fp *fetchedPartition, bytes int, lagBefore int64) {
-	copied := fp.role.log.EndOffset() - fp.sentPosition.offset
-	lagAfter := fp.partition.copier.lag.Load()
+	transferred := fp.role.log.EndOffset() - fp.sentPosition.offset
+	lagAfter := fp.partition.replicator.lag.Load()
 	var arrived int64 // the records that the leader has got since the previous response
 	// A partition leaves backlogs when its lag reaches 0. So lagBefore is 0 only for its first response.
 	hadPreviousResponse := lagBefore != 0
 	if hadPreviousResponse {
-		arrived = copied + lagAfter - lagBefore
+		arrived = transferred + lagAfter - lagBefore
 	}
-	b.pacer.Add(pacing.Work{Bytes: bytes, Copied: copied, Arrived: arrived})
+	b.pacer.Add(pacing.Work{Bytes: bytes, Transferred: transferred, Arrived: arrived})
 	b.lastResponse.brokerWasQuiet = !fp.partition.shared.producers.Active()
 	b.lastResponse.hadBacklogRecords = b.lastResponse.hadBacklogRecords || bytes > 0
 	if lagAfter == 0 { // it may soon be in sync, and then producers wait for it

@@ -75,10 +75,10 @@ func (b *backlogs) chunkSize() int32 {
 	return chunkBytes
 }
 
-// minQuietCopyTime makes pauses rarer while the broker is "quiet": none of its partitions has producers. A chunk then ends only when
+// minQuietTransferTime makes pauses rarer while the broker is "quiet": none of its partitions has producers. A chunk then ends only when
 // it has both reached its size and taken this long. Each pause can last 2 ms longer than planned, so with very frequent pauses the
 // fetcher would spend most of its time waiting. It still needs some pauses, because the leader may have clients.
-const minQuietCopyTime = 8 * time.Millisecond
+const minQuietTransferTime = 8 * time.Millisecond
 
 // pauseCatchUp begins a pause if enough has been fetched since the last one. sentAt is when the last request was sent.
 func (f *fetcher) pauseCatchUp(sentAt time.Time) {
@@ -91,9 +91,9 @@ func (f *fetcher) pauseCatchUp(sentAt time.Time) {
 	}
 	now := time.Now()
 	b.pacer.Add(pacing.Work{Took: now.Sub(sentAt)})
-	rule := copyRule(b.chunkSize(), b.chunksPerPause)
+	rule := transferRule(b.chunkSize(), b.chunksPerPause)
 	if b.lastResponse.brokerWasQuiet && !b.skippedPause {
-		rule.StepTime = minQuietCopyTime // the pacer calls a chunk a step
+		rule.StepTime = minQuietTransferTime // the pacer calls a chunk a step
 	}
 	pause, pauseIsDue := b.pacer.Next(rule)
 	if !pauseIsDue {

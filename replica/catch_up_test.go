@@ -113,7 +113,7 @@ func reassignedPause(t *testing.T) {
 		t.Fatalf("the first request names %d partitions and asks for %d bytes, want both and %d", named, req.MaxBytes, chunkBytes)
 	}
 	f.respond(t, joining, largeBatch(t, 0), 10)
-	f.respond(t, inSync, copiedBatch(t, 0, 0, 1), 0)
+	f.respond(t, inSync, leadersBatch(t, 0, 0, 1), 0)
 	begun := time.Now().Add(-20 * time.Millisecond)
 	f.pauseCatchUp(begun)
 	rest := time.Until(f.backlogs.pausedUntil)
@@ -160,10 +160,10 @@ func TestHeldBackReassignedAreRequeued(t *testing.T) {
 }
 
 // Waiting for partitions in sync is no work after which the others rest.
-func TestOnlyCopyingCountsForRest(t *testing.T) {
+func TestOnlyReplicatingCountsForRest(t *testing.T) {
 	f, all := reassignedFetcher(newWorld(t), 1)
 	f.ask(time.Now())
-	f.respond(t, all[0], copiedBatch(t, 0, 0, 1), 10)
+	f.respond(t, all[0], leadersBatch(t, 0, 0, 1), 10)
 	f.pauseCatchUp(time.Now())
 	f.ask(time.Now())
 	f.pauseCatchUp(time.Now().Add(-time.Minute))
@@ -172,21 +172,21 @@ func TestOnlyCopyingCountsForRest(t *testing.T) {
 	}
 }
 
-// A copy pauses only after a whole chunk, never for long, and not at all if it hardly gains on its
+// A transfer pauses only after a whole chunk, never for long, and not at all if it hardly gains on its
 // original.
 func TestRestAfterChunk(t *testing.T) {
 	for name, c := range map[string]struct {
 		chunk pacing.Work
 		want  time.Duration
 	}{
-		"whole":              {pacing.Work{Bytes: chunkBytes, Copied: 100, Took: 3 * time.Millisecond}, 3 * time.Millisecond},
-		"too small":          {pacing.Work{Bytes: chunkBytes / 4, Copied: 100, Took: 3 * time.Millisecond}, 0},
-		"the disk stalled":   {pacing.Work{Bytes: chunkBytes, Copied: 100, Took: time.Minute}, 100 * time.Millisecond},
-		"the original grows": {pacing.Work{Bytes: chunkBytes, Copied: 100, Arrived: 30, Took: 3 * time.Millisecond}, 0},
+		"whole":              {pacing.Work{Bytes: chunkBytes, Transferred: 100, Took: 3 * time.Millisecond}, 3 * time.Millisecond},
+		"too small":          {pacing.Work{Bytes: chunkBytes / 4, Transferred: 100, Took: 3 * time.Millisecond}, 0},
+		"the disk stalled":   {pacing.Work{Bytes: chunkBytes, Transferred: 100, Took: time.Minute}, 100 * time.Millisecond},
+		"the original grows": {pacing.Work{Bytes: chunkBytes, Transferred: 100, Arrived: 30, Took: 3 * time.Millisecond}, 0},
 	} {
 		var p pacing.Pacer
 		p.Add(c.chunk)
-		if got, _ := p.Next(copyRule(chunkBytes, 1)); got != c.want {
+		if got, _ := p.Next(transferRule(chunkBytes, 1)); got != c.want {
 			t.Errorf("%s: pauses %v, want %v", name, got, c.want)
 		}
 	}
@@ -202,7 +202,7 @@ func TestThrottledReassignedDoNotPause(t *testing.T) {
 	f.respond(t, all[0], largeBatch(t, 0), 10)
 	f.pauseCatchUp(time.Now().Add(-time.Second))
 	if !f.backlogs.pausedUntil.IsZero() {
-		t.Error("a throttled copy pauses")
+		t.Error("a throttled transfer pauses")
 	}
 }
 
@@ -212,7 +212,7 @@ func TestThrottleStopsReassigned(t *testing.T) {
 	w.configure("t", func(c *config.Topic) { c.FollowerThrottledReplicas = []string{"*"} })
 	f, all := reassignedFetcher(w, 1)
 	f.ask(time.Now())
-	f.respond(t, all[0], copiedBatch(t, 0, 0, 1), 10)
+	f.respond(t, all[0], leadersBatch(t, 0, 0, 1), 10)
 	f.pool.throttles.Follower.SetLimit(1)
 	f.pool.throttles.Follower.Record(1000, time.Now())
 	for wait := range 3 {
@@ -253,7 +253,7 @@ func laggingPartitionGivesWay(t *testing.T) {
 		t.Fatalf("without producers, the request asks for %d bytes; want full speed", req.MaxBytes)
 	}
 
-	batch := copiedBatch(t, 0, 0, 1)
+	batch := leadersBatch(t, 0, 0, 1)
 	f.respond(t, inSync, batch, 0)
 	if !f.backlogs.competingProducers.Active() {
 		t.Fatal("records of a partition in sync do not count as producers")
@@ -299,15 +299,15 @@ func TestShortPausesNeedProducers(t *testing.T) {
 			f, all := reassignedFetcher(newWorld(t), 1)
 			f.ask(time.Now())
 			if producers {
-				f.respond(t, all[1], copiedBatch(t, 0, 0, 1), 0)
+				f.respond(t, all[1], leadersBatch(t, 0, 0, 1), 0)
 			}
-			want := minQuietCopyTime
+			want := minQuietTransferTime
 			if producers {
 				want /= 4
 			}
 			for i := int64(0); i < 4 && f.backlogs.pausedUntil.IsZero(); i++ {
 				f.respond(t, all[0], largeBatch(t, i), 10-i)
-				f.pauseCatchUp(time.Now().Add(-minQuietCopyTime / 4))
+				f.pauseCatchUp(time.Now().Add(-minQuietTransferTime / 4))
 			}
 			if got := time.Until(f.backlogs.pausedUntil); got != want {
 				t.Errorf("with producers: %t, the first pause takes %v, want %v", producers, got, want)

@@ -54,5 +54,5 @@ func (c *Committer) completeCoveredProduces() {
 	for _, w := range c.uncovered.remove(covered) {
 		w.notify(nil)
 	}
-	c.completeCopiedProduces()
+	c.completeReplicatedProduces()
 }

@@ -65,7 +65,7 @@ func (f *fetcher) endDoubt(fp *fetchedPartition) {
 	delete(f.inDoubt, fp)
 	lostBelow := fp.role.log.LostBelow() // the high watermark before the loss; 0 if no committed record was missing
 	end := fp.role.log.EndOffset()
-	ended := fp.partition.copier.endDoubt(fp.role)
+	ended := fp.partition.replicator.endDoubt(fp.role)
 	if ended && lostBelow > end {
 		f.logger.Warn("committed records are gone: the leader does not have them either",
 			"partition", fp.partition.tp.String(), "records", lostBelow-end, "from", end)

@@ -45,7 +45,7 @@ func (f *fetcher) resetOffset(ctx context.Context, fp *fetchedPartition) error {
 	}
 	f.logger.Info("the log ends outside of the leader's log",
 		"partition", fp.partition.tp.String(), "end", fp.sentPosition.offset, "leaderStart", start, "leaderEnd", end)
-	err = fp.partition.copier.applyOffsetReset(fp.role, start, end)
+	err = fp.partition.replicator.applyOffsetReset(fp.role, start, end)
 	f.handleResult(fp, fp.checkProgress(err))
 	f.watchDoubt(fp) // the comparison of a log in doubt with the leader's log starts over
 	return nil

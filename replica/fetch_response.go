@@ -73,7 +73,7 @@ func (f *fetcher) applyData(fp *fetchedPartition, resp *kmsg.FetchResponseTopicP
 		return
 	}
 	fp.isOverruled = false
-	lagBefore := fp.partition.copier.lag.Load()
+	lagBefore := fp.partition.replicator.lag.Load()
 	if record.AnyWantsSync(resp.RecordBatches, fp.partition.internal) {
 		fp.wantsSync = true
 	}
@@ -102,7 +102,7 @@ func (f *fetcher) truncateDiverging(fp *fetchedPartition, d Divergence) {
 		f.watchDoubt(fp) // a log in doubt does not match the leader's
 		return
 	}
-	err := fp.partition.copier.applyDivergence(fp.role, d)
+	err := fp.partition.replicator.applyDivergence(fp.role, d)
 	if end := fp.role.log.EndOffset(); end < fp.sentPosition.offset {
 		f.logger.Info("truncated the log: the leader does not have these records",
 			"partition", fp.partition.tp.String(), "records", fp.sentPosition.offset-end, "from", end,
@@ -118,7 +118,7 @@ func (f *fetcher) appendRecords(fp *fetchedPartition, resp *kmsg.FetchResponseTo
 	// This is true if this broker's disk has long been full, and the leader can commit nothing without this follower.
 	// applyFetched may then use the disk's reserved space.
 	blocksCommits := fp.fullDisk.blocksCommits(fp.sentPosition.offset, resp.HighWatermark, fp.partition.shared.lagMax, now)
-	err := fp.partition.copier.applyFetched(fp.role, fp.sentPosition.offset, fetchedData{
+	err := fp.partition.replicator.applyFetched(fp.role, fp.sentPosition.offset, fetchedData{
 		records:       resp.RecordBatches,
 		highWatermark: resp.HighWatermark,
 		logStart:      resp.LogStartOffset,
@@ -130,7 +130,7 @@ func (f *fetcher) appendRecords(fp *fetchedPartition, resp *kmsg.FetchResponseTo
 	}
 	fp.fullDisk.noteAppend(err, now)
 	err = fp.checkProgress(err)
-	if throttle := f.pool.throttles.Follower; throttle.Limited() && fp.partition.copier.throttled(fp.role) {
+	if throttle := f.pool.throttles.Follower; throttle.Limited() && fp.partition.replicator.throttled(fp.role) {
 		throttle.Record(len(resp.RecordBatches), time.Now())
 	}
 	return err
@@ -155,8 +155,8 @@ func (f *fetcher) handleResult(fp *fetchedPartition, err error) {
 	switch {
 	case err == nil:
 		fp.failures = 0
-		if fp.partition.copier.failing.Load() { // the load avoids a write in the common case
-			fp.partition.copier.failing.Store(false)
+		if fp.partition.replicator.failing.Load() { // the load avoids a write in the common case
+			fp.partition.replicator.failing.Store(false)
 		}
 		if fp.wantsSync || fp.role.unsynced() || fp.role.needsCover() {
 			f.unsynced = append(f.unsynced, fp)
@@ -172,7 +172,7 @@ func (f *fetcher) handleResult(fp *fetchedPartition, err error) {
 		if fp.failures == 0 { // only the first failure is a warning, because the partition may fail again and again
 			level = slog.LevelWarn
 		}
-		fp.partition.copier.failing.Store(true)
+		fp.partition.replicator.failing.Store(true)
 		f.logger.Log(context.Background(), level, "cannot copy a partition; it will be tried again",
 			"partition", fp.partition.tp.String(), "err", err)
 		f.delay(fp)

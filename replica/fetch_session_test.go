@@ -11,7 +11,7 @@ import (
 )
 
 // sessionOf returns a session, and partitions of two topics for it.
-func sessionOf(t *testing.T) (s fetchSession, copies []*fetchedPartition) {
+func sessionOf(t *testing.T) (s fetchSession, partitions []*fetchedPartition) {
 	w := newWorld(t)
 	for i := range int32(4) {
 		tp, id := protocol.TopicPartition{Topic: "t", Partition: i}, tID
@@ -24,9 +24,9 @@ func sessionOf(t *testing.T) (s fetchSession, copies []*fetchedPartition) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		copies = append(copies, &fetchedPartition{partition: p, role: p.roleState.Load(), id: id, target: fetchTarget{topicKey{id: id}, i}})
+		partitions = append(partitions, &fetchedPartition{partition: p, role: p.roleState.Load(), id: id, target: fetchTarget{topicKey{id: id}, i}})
 	}
-	return newFetchSession(), copies
+	return newFetchSession(), partitions
 }
 
 // named lists the partitions that the next request fetches and forgets.
@@ -125,7 +125,7 @@ func TestSessionEpochs(t *testing.T) {
 // The request has the follower's position and its broker id and epoch.
 func TestSessionRequest(t *testing.T) {
 	s, c := sessionOf(t)
-	if err := c[0].partition.copier.applyFetched(c[0].role, 0, fetchedData{records: copiedBatch(t, 0, 0, 3), highWatermark: 3, logStart: 1}); err != nil {
+	if err := c[0].partition.replicator.applyFetched(c[0].role, 0, fetchedData{records: leadersBatch(t, 0, 0, 3), highWatermark: 3, logStart: 1}); err != nil {
 		t.Fatal(err)
 	}
 	s.add(c[0])

@@ -85,7 +85,7 @@ func newFetcher(g *fetcherGroup, number int, pool *fetcherPool) *fetcher {
 		inDoubt:    map[*fetchedPartition]*doubtCheck{},
 		backlogs: backlogs{
 			active:             map[*fetchedPartition]struct{}{},
-			chunksPerPause:     pool.sizes.CopySteps,
+			chunksPerPause:     pool.sizes.TransferSteps,
 			competingProducers: &g.producers,
 		},
 		conn: peer.FetchConn{

@@ -77,7 +77,7 @@ func (f *fetcher) add(p *Partition, a assignment) {
 	// beginFollowing may truncate the log to its high watermark. It must run only once for a role: a second call could truncate
 	// records that the leader has committed since the first.
 	if !a.wasFetched {
-		if err := p.copier.beginFollowing(r); err != nil {
+		if err := p.replicator.beginFollowing(r); err != nil {
 			f.handleResult(fp, err) // usually delays the partition
 			return
 		}

@@ -77,7 +77,7 @@ func TestMovedPartitionKeepsItsRecords(t *testing.T) {
 	p := w.follow(fs, "t", 1, 0)
 	old := p.fetcher
 	old.applyRoleChanges()
-	if err := p.copier.applyFetched(p.roleState.Load(), 0, fetchedData{records: copiedBatch(t, 0, NoEpoch, 3)}); err != nil {
+	if err := p.replicator.applyFetched(p.roleState.Load(), 0, fetchedData{records: leadersBatch(t, 0, NoEpoch, 3)}); err != nil {
 		t.Fatal(err)
 	}
 	fs.recount(func(c *fetcherSizing) { c.setting = 1 })

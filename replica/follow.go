@@ -8,28 +8,28 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// copier changes a follower's log on behalf of a fetcher. Its methods take the role r in which the fetch was sent, with the leader
+// replicator changes a follower's log on behalf of a fetcher. Its methods take the role r in which the fetch was sent, with the leader
 // epoch and the log. They change the log only if r is still the current role. A role change waits for a running change of the log,
 // so afterwards nothing of the old leader reaches the log.
-type copier struct {
+type replicator struct {
 	shared    *shared
 	roleState *roleState
 	watchers  *watchers
 	committer *Committer
 
-	lag       atomic.Int64 // how many committed records this log lacked after the leader's last response
-	hasCopied atomic.Bool  // a leader has accepted a fetch since the start
-	failing   atomic.Bool  // the last response could not be written to the log
+	lag        atomic.Int64 // how many committed records this log lacked after the leader's last response
+	hasFetched atomic.Bool  // a leader has accepted a fetch since the start
+	failing    atomic.Bool  // the last response could not be written to the log
 }
 
 // errNotFollowing means that the partition has another role by now.
 var errNotFollowing = errors.New("the replica does not follow this leader any more")
 
 // inRole calls f if the role is still r. The role cannot change during the call.
-func (c *copier) inRole(r *role, f func(*commitlog.Log) error) error {
-	c.roleState.logMu.RLock()
-	defer c.roleState.logMu.RUnlock()
-	if c.roleState.Load() != r {
+func (rep *replicator) inRole(r *role, f func(*commitlog.Log) error) error {
+	rep.roleState.logMu.RLock()
+	defer rep.roleState.logMu.RUnlock()
+	if rep.roleState.Load() != r {
 		return errNotFollowing
 	}
 	return f(r.log)
@@ -63,27 +63,27 @@ type fetchedData struct {
 // applyFetched appends the records that were fetched at offset, without changing them, and adopts the
 // leader's high watermark and log start offset. Errors are those of
 // commitlog.Log.AppendAsFollower, and errNotFollowing.
-func (c *copier) applyFetched(r *role, offset int64, d fetchedData) error {
+func (rep *replicator) applyFetched(r *role, offset int64, d fetchedData) error {
 	var moved bool
-	err := c.inRole(r, func(log *commitlog.Log) (err error) {
+	err := rep.inRole(r, func(log *commitlog.Log) (err error) {
 		if log.EndOffset() != offset {
 			return errNotFollowing // the log was truncated since; the next fetch has the new offset
 		}
-		if !c.hasCopied.Load() { // the load avoids a write in the common case
-			c.hasCopied.Store(true)
+		if !rep.hasFetched.Load() { // the load avoids a write in the common case
+			rep.hasFetched.Store(true)
 		}
-		moved, err = c.writeFetched(r, offset, d)
+		moved, err = rep.writeFetched(r, offset, d)
 		return err
 	})
 	if moved {
-		c.watchers.notify(allChanges, nil)
+		rep.watchers.notify(allChanges, nil)
 	}
-	c.committer.awaitStableOffset(r.log) // does not block; notifies the watchers if the last stable offset moves late
+	rep.committer.awaitStableOffset(r.log) // does not block; notifies the watchers if the last stable offset moves late
 	return err
 }
 
 // writeFetched changes the log for applyFetched. moved reports whether any offset of the log has changed, even after an error.
-func (c *copier) writeFetched(r *role, offset int64, d fetchedData) (moved bool, err error) {
+func (rep *replicator) writeFetched(r *role, offset int64, d fetchedData) (moved bool, err error) {
 	// A new replica of a tiered partition does not know yet whether its local log can begin at this offset. It can if the leader
 	// has sent records for the offset, or has no committed ones beyond it. For other logs, ConfirmEnd does nothing.
 	if len(d.records) > 0 || d.highWatermark <= offset {
@@ -92,15 +92,15 @@ func (c *copier) writeFetched(r *role, offset int64, d fetchedData) (moved bool,
 		}
 	}
 	if len(d.records) == 0 {
-		return c.adoptOffsets(r.log, d)
+		return rep.adoptOffsets(r.log, d)
 	}
 	info, appendErr := appendFetched(r.log, d, r.leaderEpoch)
 	if appendErr != nil && !vfs.IsNoSpace(appendErr) {
 		return false, appendErr
 	}
-	c.shared.replicatedIn.Add(int64(info.Bytes))
+	rep.shared.replicatedIn.Add(int64(info.Bytes))
 	// The offsets advance even on a full disk, so that retention can free space.
-	offsetsMoved, err := c.adoptOffsets(r.log, d)
+	offsetsMoved, err := rep.adoptOffsets(r.log, d)
 	moved = info.Bytes > 0 || offsetsMoved
 	if err != nil {
 		return moved, err
@@ -109,8 +109,8 @@ func (c *copier) writeFetched(r *role, offset int64, d fetchedData) (moved bool,
 }
 
 // adoptOffsets updates the lag, and takes over the leader's high watermark and log start offset.
-func (c *copier) adoptOffsets(log *commitlog.Log, d fetchedData) (moved bool, err error) {
-	c.lag.Store(max(d.highWatermark-log.EndOffset(), 0))
+func (rep *replicator) adoptOffsets(log *commitlog.Log, d fetchedData) (moved bool, err error) {
+	rep.lag.Store(max(d.highWatermark-log.EndOffset(), 0))
 	if hw := log.HighWatermark(); hw != d.highWatermark {
 		newHW := log.SetHighWatermark(d.highWatermark)
 		moved = newHW != hw
@@ -123,17 +123,17 @@ func (c *copier) adoptOffsets(log *commitlog.Log, d fetchedData) (moved bool, er
 }
 
 // inRoleThenNotify is inRole, and then notifies the watchers in any case.
-func (c *copier) inRoleThenNotify(r *role, f func(*commitlog.Log) error) error {
-	err := c.inRole(r, f)
-	c.watchers.notify(allChanges, nil)
+func (rep *replicator) inRoleThenNotify(r *role, f func(*commitlog.Log) error) error {
+	err := rep.inRole(r, f)
+	rep.watchers.notify(allChanges, nil)
 	return err
 }
 
 // endDoubt is called when a log that was in doubt has caught up. endDoubt ends the doubt and returns true, unless the role is
 // no longer r.
-func (c *copier) endDoubt(r *role) bool {
-	err := c.inRole(r, func(log *commitlog.Log) error {
-		c.shared.doubts.clear(log)
+func (rep *replicator) endDoubt(r *role) bool {
+	err := rep.inRole(r, func(log *commitlog.Log) error {
+		rep.shared.doubts.clear(log)
 		return nil
 	})
 	return err == nil

@@ -9,19 +9,19 @@ import (
 // The follower has the offsets 0 to 8, and has once known that 6 are committed.
 func TestFollowerSetsCommittedRecordsAside(t *testing.T) {
 	for name, test := range map[string]struct {
-		truncate func(*copier, *role) error
+		truncate func(*replicator, *role) error
 		end      int64
 		setAside bool
 	}{
-		"an uncommitted tail": {func(c *copier, r *role) error { return c.applyDivergence(r, Divergence{0, 6}) }, 6, false},
-		"divergence":          {func(c *copier, r *role) error { return c.applyDivergence(r, Divergence{0, 3}) }, 3, true},
-		"an empty leader":     {func(c *copier, r *role) error { return c.applyOffsetReset(r, 0, 0) }, 0, true},
-		"retention":           {func(c *copier, r *role) error { return c.applyOffsetReset(r, 20, 30) }, 20, false},
-		"the tail of a log in doubt": {func(c *copier, r *role) error {
+		"an uncommitted tail": {func(c *replicator, r *role) error { return c.applyDivergence(r, Divergence{0, 6}) }, 6, false},
+		"divergence":          {func(c *replicator, r *role) error { return c.applyDivergence(r, Divergence{0, 3}) }, 3, true},
+		"an empty leader":     {func(c *replicator, r *role) error { return c.applyOffsetReset(r, 0, 0) }, 0, true},
+		"retention":           {func(c *replicator, r *role) error { return c.applyOffsetReset(r, 20, 30) }, 20, false},
+		"the tail of a log in doubt": {func(c *replicator, r *role) error {
 			c.shared.doubts.store.Doubts.NoteMissing(c.roleState.tp)
 			return c.applyDivergence(r, Divergence{0, 6})
 		}, 6, true},
-		"a mirror discards": {func(c *copier, r *role) error {
+		"a mirror discards": {func(c *replicator, r *role) error {
 			cfg := *r.log.Config()
 			cfg.MirrorState = string(mirrorconfig.Discarding)
 			r.log.SetConfig(&cfg)
@@ -33,11 +33,11 @@ func TestFollowerSetsCommittedRecordsAside(t *testing.T) {
 			p, r := w.follows(0)
 			for i, highWatermark := range []int64{3, 6, 0} {
 				offset := int64(3 * i)
-				if err := p.copier.applyFetched(r, offset, fetchedData{records: copiedBatch(t, offset, 0, 3), highWatermark: highWatermark}); err != nil {
+				if err := p.replicator.applyFetched(r, offset, fetchedData{records: leadersBatch(t, offset, 0, 3), highWatermark: highWatermark}); err != nil {
 					t.Fatal(err)
 				}
 			}
-			if err := test.truncate(&p.copier, r); err != nil || r.log.EndOffset() != test.end {
+			if err := test.truncate(&p.replicator, r); err != nil || r.log.EndOffset() != test.end {
 				t.Fatalf("the log ends at %d, error %v; want %d", r.log.EndOffset(), err, test.end)
 			}
 			files := w.store.Directories.AsideFiles()

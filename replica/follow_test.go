@@ -19,8 +19,8 @@ func (w *world) follows(epoch int32) (*Partition, *role) {
 	return p, p.roleState.Load()
 }
 
-// copiedBatch returns a batch as a leader stores it.
-func copiedBatch(t testing.TB, base int64, epoch int32, n int) []byte {
+// leadersBatch returns a batch as a leader stores it.
+func leadersBatch(t testing.TB, base int64, epoch int32, n int) []byte {
 	b := record.Batch(batch(t, 1000, n))
 	b.SetBaseOffset(base)
 	b.SetLeaderEpoch(epoch)
@@ -47,7 +47,7 @@ func TestOldLeaderCannotChangeLog(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			p, old := w.follows(0)
-			if err := p.copier.applyFetched(old, 0, fetchedData{records: copiedBatch(t, 0, 0, 3), highWatermark: 2, logStart: 0}); err != nil {
+			if err := p.replicator.applyFetched(old, 0, fetchedData{records: leadersBatch(t, 0, 0, 3), highWatermark: 2, logStart: 0}); err != nil {
 				t.Fatal(err)
 			}
 			log := old.log
@@ -55,10 +55,10 @@ func TestOldLeaderCannotChangeLog(t *testing.T) {
 				t.Fatalf("the log ends at %d with high watermark %d, want 3 and 2", log.EndOffset(), log.HighWatermark())
 			}
 			change(w)
-			if err := p.copier.applyFetched(old, 3, fetchedData{records: copiedBatch(t, 3, 0, 3), highWatermark: 6}); !errors.Is(err, errNotFollowing) {
+			if err := p.replicator.applyFetched(old, 3, fetchedData{records: leadersBatch(t, 3, 0, 3), highWatermark: 6}); !errors.Is(err, errNotFollowing) {
 				t.Errorf("records of an old leader: error %v, want errNotFollowing", err)
 			}
-			if err := p.copier.applyDivergence(old, Divergence{0, 1}); !errors.Is(err, errNotFollowing) {
+			if err := p.replicator.applyDivergence(old, Divergence{0, 1}); !errors.Is(err, errNotFollowing) {
 				t.Errorf("divergence from an old leader: error %v, want errNotFollowing", err)
 			}
 			if log.EndOffset() != 3 {
@@ -72,16 +72,16 @@ func TestOldLeaderCannotChangeLog(t *testing.T) {
 func TestFetchedRecordsAreChecked(t *testing.T) {
 	w := newWorld(t)
 	p, r := w.follows(0)
-	two := append(copiedBatch(t, 0, 0, 3), copiedBatch(t, 3, 0, 3)...)
-	if err := p.copier.applyFetched(r, 0, fetchedData{records: two[:len(two)-1], highWatermark: 0}); err != nil || r.log.EndOffset() != 3 {
+	two := append(leadersBatch(t, 0, 0, 3), leadersBatch(t, 3, 0, 3)...)
+	if err := p.replicator.applyFetched(r, 0, fetchedData{records: two[:len(two)-1], highWatermark: 0}); err != nil || r.log.EndOffset() != 3 {
 		t.Fatalf("with an incomplete second batch the log ends at %d, error %v; want 3", r.log.EndOffset(), err)
 	}
-	damaged := copiedBatch(t, 3, 0, 3)
+	damaged := leadersBatch(t, 3, 0, 3)
 	damaged[len(damaged)-1]++
-	if err := p.copier.applyFetched(r, 3, fetchedData{records: damaged}); err == nil || r.log.EndOffset() != 3 {
+	if err := p.replicator.applyFetched(r, 3, fetchedData{records: damaged}); err == nil || r.log.EndOffset() != 3 {
 		t.Errorf("with a damaged batch the log ends at %d, error %v; want 3 and an error", r.log.EndOffset(), err)
 	}
-	if err := p.copier.applyFetched(r, 3, fetchedData{records: copiedBatch(t, 2, 0, 3)}); !errors.Is(err, commitlog.ErrUnexpectedOffset) {
+	if err := p.replicator.applyFetched(r, 3, fetchedData{records: leadersBatch(t, 2, 0, 3)}); !errors.Is(err, commitlog.ErrUnexpectedOffset) {
 		t.Errorf("records that the log already has: error %v, want ErrUnexpectedOffset", err)
 	}
 }

@@ -11,20 +11,20 @@ import (
 // beginFollowing prepares the log for the first fetch from a new leader. If the log has leader
 // epochs, the fetch finds out where the logs diverge. Without them, only committed records are
 // sure to be in the leader's log, so the log is truncated to the high watermark.
-func (c *copier) beginFollowing(r *role) error {
-	c.lag.Store(0)
-	c.failing.Store(false)
+func (rep *replicator) beginFollowing(r *role) error {
+	rep.lag.Store(0)
+	rep.failing.Store(false)
 	if _, ok := r.log.Metadata.LatestEpoch(); ok {
 		return nil
 	}
-	return c.inRole(r, func(log *commitlog.Log) error { return c.setAsideAndTruncate(log, log.HighWatermark()) })
+	return rep.inRole(r, func(log *commitlog.Log) error { return rep.setAsideAndTruncate(log, log.HighWatermark()) })
 }
 
 // applyDivergence truncates the log to the point where it diverges from the leader's. The parameter leader is the diverging epoch
 // from the fetch response, with the offset at which it ends in the leader's log.
-func (c *copier) applyDivergence(r *role, leader Divergence) error {
-	return c.inRoleThenNotify(r, func(log *commitlog.Log) error {
-		return c.truncateTo(log, r.leaderEpoch, divergingOffset(log, leader))
+func (rep *replicator) applyDivergence(r *role, leader Divergence) error {
+	return rep.inRoleThenNotify(r, func(log *commitlog.Log) error {
+		return rep.truncateTo(log, r.leaderEpoch, divergingOffset(log, leader))
 	})
 }
 
@@ -36,12 +36,12 @@ func divergingOffset(log *commitlog.Log, leader Divergence) int64 {
 }
 
 // applyOffsetReset brings the log within the bounds of the leader's log.
-func (c *copier) applyOffsetReset(r *role, leaderStart, leaderEnd int64) error {
-	return c.inRoleThenNotify(r, func(log *commitlog.Log) error {
+func (rep *replicator) applyOffsetReset(r *role, leaderStart, leaderEnd int64) error {
+	return rep.inRoleThenNotify(r, func(log *commitlog.Log) error {
 		d := resetOffset(leaderStart, leaderEnd, log.EndOffset())
 		switch {
 		case d.truncate: // the log ends after the leader's log
-			return c.truncateTo(log, r.leaderEpoch, d.offset)
+			return rep.truncateTo(log, r.leaderEpoch, d.offset)
 		case d.startOver: // the leader has deleted all offsets of this log, so its records can simply be dropped
 			return log.TruncateFullyAndStartAt(d.offset)
 		}
@@ -51,18 +51,18 @@ func (c *copier) applyOffsetReset(r *role, leaderStart, leaderEnd int64) error {
 
 // checkRestore returns an error if the restore guard refuses a truncation. After the cluster's metadata was restored from a backup,
 // records that are older than the restore must not be removed just because the leader lacks them. An operator must decide.
-func (c *copier) checkRestore(log *commitlog.Log, leaderEpoch int32, offset int64) error {
-	guard := c.shared.guards.restore
+func (rep *replicator) checkRestore(log *commitlog.Log, leaderEpoch int32, offset int64) error {
+	guard := rep.shared.guards.restore
 	first := max(offset, log.StartOffset()) // the first record to remove
 	if guard == nil || first >= log.EndOffset() {
 		return nil
 	}
-	return guard.CheckTruncation(c.roleState.tp, log.Metadata.EpochAt(first), leaderEpoch)
+	return guard.CheckTruncation(rep.roleState.tp, log.Metadata.EpochAt(first), leaderEpoch)
 }
 
 // truncateTo truncates a follower's log, unless the restore guard refuses that.
-func (c *copier) truncateTo(log *commitlog.Log, leaderEpoch int32, offset int64) error {
-	if err := c.checkRestore(log, leaderEpoch, offset); err != nil {
+func (rep *replicator) truncateTo(log *commitlog.Log, leaderEpoch int32, offset int64) error {
+	if err := rep.checkRestore(log, leaderEpoch, offset); err != nil {
 		return err
 	}
 	if err := log.Checker().VerifyEpochs(offset); err != nil { // a damaged list of epochs may be all that differs
@@ -73,28 +73,28 @@ func (c *copier) truncateTo(log *commitlog.Log, leaderEpoch int32, offset int64)
 	if log.Compactor.MayHaveUsed(offset) && !log.MirrorState().IsDiscarding() {
 		offset = min(offset, log.StartOffset())
 	}
-	return c.setAsideAndTruncate(log, offset)
+	return rep.setAsideAndTruncate(log, offset)
 }
 
 // setAsideAndTruncate truncates a follower's log. If that removes committed records, it first saves them in a file ("sets them
 // aside"), because they may exist nowhere else. The exception is a mirrored topic whose operator wants them discarded.
-func (c *copier) setAsideAndTruncate(log *commitlog.Log, offset int64) error {
+func (rep *replicator) setAsideAndTruncate(log *commitlog.Log, offset int64) error {
 	if log.MirrorState().IsDiscarding() {
 		return log.TruncateTo(offset)
 	}
 	// Records above this log's high watermark may be committed too: a follower learns the high watermark one fetch late, and after a
 	// crash it only has the value of the last checkpoint. That matters only if the leader may lack committed records.
-	setAllAside := c.mayHaveBeenPassedOver(log)
+	setAllAside := rep.mayHaveBeenPassedOver(log)
 	return log.SetAsideAndTruncateTo(offset, setAllAside)
 }
 
 // mayHaveBeenPassedOver reports whether an election may have chosen a leader with fewer committed records than this log. An unclean
 // election can do that. An election can also pass over a log that is suspected of having lost records, and the suspicion may be
 // wrong.
-func (c *copier) mayHaveBeenPassedOver(log *commitlog.Log) bool {
-	state, known := c.shared.view.Snapshot().Partition(c.roleState.tp)
+func (rep *replicator) mayHaveBeenPassedOver(log *commitlog.Log) bool {
+	state, known := rep.shared.view.Snapshot().Partition(rep.roleState.tp)
 	if known && state.AfterUnclean {
 		return true
 	}
-	return c.shared.doubts.of(log) != replicastatus.NoDoubt
+	return rep.shared.doubts.of(log) != replicastatus.NoDoubt
 }

@@ -134,7 +134,7 @@ func (t *followerTracker) applyISRResult(proposed *role, result isrResult, isr [
 		t.committer.announce(next, Commits, nil)
 	}
 	// During a planned change of the leader, produces with acks=1 wait until the ISR has their records. A smaller ISR may have them.
-	t.committer.completeCopiedProduces()
+	t.committer.completeReplicatedProduces()
 	if result == isrAccepted {
 		t.maybeExpandISR() // other followers may have fetched meanwhile
 	}

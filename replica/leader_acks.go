@@ -31,7 +31,7 @@ func (a *leaderAcks) finishHandOver(epoch int32) { a.doneBelowEpoch.Store(epoch 
 func (a *leaderAcks) handOverIsFinished(epoch int32) bool { return epoch < a.doneBelowEpoch.Load() }
 
 // AcknowledgeNow reports whether a produce with acks=1 may get its response at once. If not, the leadership is
-// about to move, and the caller waits with NotifyCopied.
+// about to move, and the caller waits with NotifyReplicated.
 //
 // The loop usually runs twice. The first round raises acks.end to cover the records. The second round reads waitBelowEpoch after
 // that, as leaderAcks requires, and returns.
@@ -50,28 +50,28 @@ func (c *Committer) AcknowledgeNow(result *AppendResult) bool {
 	}
 }
 
-// NotifyCopied calls notify when all in-sync replicas have the records below offset. epoch is the leader epoch of their append.
+// NotifyReplicated calls notify when all in-sync replicas have the records below offset. epoch is the leader epoch of their append.
 // cancel ends the wait, and returns true if that has prevented the call of notify. The results are the same as those of NotifyAt.
 //
 // NotifyAt waits for the high watermark, which would not do here. The high watermark stands still while the ISR is smaller than
 // min.insync.replicas, and a produce with acks=1 must succeed even then.
-func (c *Committer) NotifyCopied(offset int64, epoch int32, notify func(error)) (cancel func() bool, done bool) {
-	return c.await(&c.acks.waiters, (*role).copiedEnd, offset, epoch, notify)
+func (c *Committer) NotifyReplicated(offset int64, epoch int32, notify func(error)) (cancel func() bool, done bool) {
+	return c.await(&c.acks.waiters, (*role).replicatedEnd, offset, epoch, notify)
 }
 
-// completeCopiedProduces completes the produces whose records all in-sync replicas have.
-func (c *Committer) completeCopiedProduces() {
-	copied := func(w *waiter) bool {
+// completeReplicatedProduces completes the produces whose records all in-sync replicas have.
+func (c *Committer) completeReplicatedProduces() {
+	isReplicated := func(w *waiter) bool {
 		r := c.roleState.Load()
-		return r.leads() && w.offset <= r.copiedEnd()
+		return r.leads() && w.offset <= r.replicatedEnd()
 	}
-	for _, w := range c.acks.waiters.remove(copied) {
+	for _, w := range c.acks.waiters.remove(isReplicated) {
 		w.notify(nil)
 	}
 }
 
 // ReleaseAcks is called when the broker is sure again that it still leads. While it is unsure, the Produce handler skips
-// AcknowledgeNow, and waits with NotifyCopied. ReleaseAcks completes these produces, except those that a hand-over holds back.
+// AcknowledgeNow, and waits with NotifyReplicated. ReleaseAcks completes these produces, except those that a hand-over holds back.
 func (r *Replicas) ReleaseAcks() {
 	for _, c := range r.shared.unsettled.list() { // "unsettled" are the partitions that this broker leads and that are not idle
 		mayAcknowledge := func(w *waiter) bool {
@@ -92,9 +92,9 @@ func (c *Committer) acknowledgedRecordsAreOn(r *role, replicas ...int32) bool {
 	return min(c.acks.end.Load(), r.log.EndOffset()) <= r.endOn(replicas)
 }
 
-// copiedEnd returns the offset below which all in-sync replicas have a leader's records. Replicas that a pending
+// replicatedEnd returns the offset below which all in-sync replicas have a leader's records. Replicas that a pending
 // AlterPartition would add to the ISR count too.
-func (r *role) copiedEnd() int64 { return min(r.endOn(r.maximalISR()), r.coveredEnd()) }
+func (r *role) replicatedEnd() int64 { return min(r.endOn(r.maximalISR()), r.coveredEnd()) }
 
 // endOn returns the offset below which these in-sync replicas have a leader's records.
 func (r *role) endOn(replicas []int32) int64 {

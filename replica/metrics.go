@@ -157,8 +157,8 @@ func (r *Replicas) writeFollowing(w *metrics.Writer, rows []row) {
 	var lag, failing int64
 	for i := range rows {
 		if p := &rows[i]; p.following() {
-			lag = max(lag, p.copier.lag.Load())
-			failing += toInt(p.copier.failing.Load())
+			lag = max(lag, p.replicator.lag.Load())
+			failing += toInt(p.replicator.failing.Load())
 		}
 	}
 	w.Gauge("kafka_server_replicafetchermanager_maxlag",

@@ -11,7 +11,7 @@ import (
 )
 
 // This file begins and ends the move of a partition between log directories. In between, the mover (mover.go) fills the future log
-// in the background. When that is nearly complete, mover.switchToCopy makes the partition use it.
+// in the background. When that is nearly complete, mover.switchToFuture makes the partition use it.
 
 // MoveToDir begins to move a partition to another log directory of this broker (KIP-113). Reads and
 // appends go on. A running move to another directory is cancelled. If the partition is already in dir,
@@ -52,17 +52,17 @@ func (r *Replicas) MoveToDir(tp protocol.TopicPartition, dir string) error {
 	return nil
 }
 
-// maxFinalCopy is the approximate limit of the bytes that are copied while appends wait.
-const maxFinalCopy = 4 << 20
+// maxFinalBytes is the approximate limit of the bytes that are copied while appends wait.
+const maxFinalBytes = 4 << 20
 
 // errCannotSwitchYet means that the future log cannot replace the log at this moment. The mover then tries again. The text names the
 // usual cause: records arrive faster than they are copied. The error also covers a partition that is in the middle of another
 // change.
 var errCannotSwitchYet = errors.New("the copy of the log lacks records")
 
-// switchToCopy ends a move if nearly everything is copied. It copies the rest while nothing is appended, and
+// switchToFuture ends a move if nearly everything is copied. It copies the rest while nothing is appended, and
 // then the partition uses the new log. A leader remains the leader, and a follower a follower.
-func (m *mover) switchToCopy(move *storage.Move) error {
+func (m *mover) switchToFuture(move *storage.Move) error {
 	p := m.table.get(move.Partition())
 	if p == nil {
 		return fmt.Errorf("%v was deleted: %w", move.Partition(), kerr.UnknownTopicOrPartition)
@@ -89,11 +89,11 @@ func (m *mover) switchToCopy(move *storage.Move) error {
 	return nil
 }
 
-// catchUp copies the records that the future log still lacks. It gives up, with done = false, after more than maxFinalCopy
+// catchUp copies the records that the future log still lacks. It gives up, with done = false, after more than maxFinalBytes
 // bytes.
 func catchUp(move *storage.Move) (done bool, err error) {
-	for copied := 0; copied <= maxFinalCopy; {
-		n, done, err := move.Next(maxFinalCopy)
+	for copied := 0; copied <= maxFinalBytes; {
+		n, done, err := move.Next(maxFinalBytes)
 		if err != nil {
 			return done, err
 		}
@@ -128,7 +128,7 @@ func (s roleSwapper) replaceLogLocked(move *storage.Move) (*role, error) {
 	case old.Tier.EndUnknown(): // the log is new, and has yet to learn where the partition's records in tiered storage end
 		return nil, errCannotSwitchYet
 	}
-	durableInCopy := move.SyncedOffset()
+	durableInFuture := move.SyncedOffset()
 	done, err := catchUp(move)
 	if err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func (s roleSwapper) replaceLogLocked(move *storage.Move) (*role, error) {
 	if !done {
 		return nil, errCannotSwitchYet
 	}
-	if old.Flusher.SyncedOffset() > durableInCopy {
+	if old.Flusher.SyncedOffset() > durableInFuture {
 		// The old log has durable records that are not durable in the future log. With flush.messages, clients may rely on
 		// them.
 		if err := move.Sync(); err != nil {

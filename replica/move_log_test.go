@@ -176,7 +176,7 @@ func TestMoveEndsEarly(t *testing.T) {
 			return ok && m.EndOffset() > 0
 		})
 		if err := w.replicas.MoveToDir(t0, here); err != nil || len(future()) != 0 {
-			t.Fatalf("the move was cancelled with %v, and there are copies in %v", err, future())
+			t.Fatalf("the move was cancelled with %v, and there are future logs in %v", err, future())
 		}
 		if err := w.replicas.MoveToDir(t0, others[0]); err != nil {
 			t.Fatal(err)
@@ -224,9 +224,9 @@ func TestMovePausesOnlyForProducers(t *testing.T) {
 			})
 			defer w.faults.Inject(nil)
 			begun := time.Now()
-			err = w.replicas.mover.copy(t.Context(), move)
+			err = w.replicas.mover.transfer(t.Context(), move)
 			if paused := time.Since(begun) - writing; err != nil || move.Lag() != 0 || paused > 0 != producers {
-				t.Errorf("with producers: %t, the copy has paused for %v and lacks %d records; error %v", producers, paused, move.Lag(), err)
+				t.Errorf("with producers: %t, the transfer has paused for %v and lacks %d records; error %v", producers, paused, move.Lag(), err)
 			}
 		})
 	}

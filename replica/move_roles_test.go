@@ -56,7 +56,7 @@ func (w *world) checkLog(p *Partition, want []int64) {
 	}
 }
 
-// A follower copies from its leader while its replica moves. It lacks nothing afterwards.
+// A follower replicates from its leader while its replica moves. It lacks nothing afterwards.
 func TestFollowerMoves(t *testing.T) {
 	w := newWorld(t, "/a", "/b")
 	w.configure("t", func(c *config.Topic) { c.SegmentBytes = 3000 })
@@ -64,14 +64,14 @@ func TestFollowerMoves(t *testing.T) {
 	p, _ := w.follows(0)
 	var leader otherLeader
 	var stop atomic.Bool
-	var copying sync.WaitGroup
-	copying.Go(func() {
+	var following sync.WaitGroup
+	following.Go(func() {
 		for !stop.Load() {
 			r := p.roleState.Load()
 			at := r.log.EndOffset()
-			err := p.copier.applyFetched(r, at, fetchedData{records: leader.batchAt(t, at, 0), highWatermark: at})
+			err := p.replicator.applyFetched(r, at, fetchedData{records: leader.batchAt(t, at, 0), highWatermark: at})
 			if err != nil && !errors.Is(err, errNotFollowing) { // the log was replaced during the fetch
-				t.Errorf("copy the record at %d: %v", at, err)
+				t.Errorf("replicate the record at %d: %v", at, err)
 				return
 			}
 		}
@@ -81,7 +81,7 @@ func TestFollowerMoves(t *testing.T) {
 		poll.Until(t, "the replica is in "+to, func() bool { return w.dirOf(t0) == to })
 	}
 	stop.Store(true)
-	copying.Wait()
+	following.Wait()
 	if r := p.roleState.Load(); r.isAssignedLeader || r.leader != 2 || r.log.HighWatermark() != r.log.EndOffset()-1 {
 		t.Errorf("leader %d, high watermark %d of %d", r.leader, r.log.HighWatermark(), r.log.EndOffset())
 	}
@@ -94,7 +94,7 @@ func TestLeadershipChangesDuringMove(t *testing.T) {
 	w := newWorld(t, "/a", "/b")
 	w.configure("t", func(c *config.Topic) { c.SegmentBytes = 3000 })
 	rate := quota.NewReplication(quota.Window{Samples: 11, Size: time.Second})
-	rate.SetLimit(1) // a copy of the first segment, and then a long pause
+	rate.SetLimit(1) // a transfer of the first segment, and then a long pause
 	w.replicas.mover.rate = rate
 	w.start()
 	p := w.leads(t0, 1, self, 2)
@@ -116,12 +116,12 @@ func TestLeadershipChangesDuringMove(t *testing.T) {
 
 	_, r := w.follows(2)
 	leader.log = leader.log[:20]
-	if err := p.copier.applyDivergence(r, Divergence{Epoch: 1, EndOffset: 20}); err != nil {
+	if err := p.replicator.applyDivergence(r, Divergence{Epoch: 1, EndOffset: 20}); err != nil {
 		t.Fatal(err)
 	}
 	for range 70 {
 		at := r.log.EndOffset()
-		if err := p.copier.applyFetched(r, at, fetchedData{records: leader.batchAt(t, at, 2), highWatermark: at}); err != nil {
+		if err := p.replicator.applyFetched(r, at, fetchedData{records: leader.batchAt(t, at, 2), highWatermark: at}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -157,7 +157,7 @@ func full(dir string, begins func(vfstest.Call) bool) func(vfstest.Call) error {
 	}
 }
 
-// If the target becomes full during the copy, the partition stays where it is and is used on. It can move
+// If the target becomes full during the transfer, the partition stays where it is and is used on. It can move
 // when there is room.
 func TestMoveToDirThatBecomesFull(t *testing.T) {
 	w := newWorld(t, "/a", "/b")
@@ -196,7 +196,7 @@ func TestMoveToDirThatBecomesFull(t *testing.T) {
 	}
 }
 
-// If the target becomes full just when the move completes, the old copy is deleted all the same. So the
+// If the target becomes full just when the move completes, the old log is deleted all the same. So the
 // partition can move back, or be deleted.
 func TestTargetIsFullWhenMoveCompletes(t *testing.T) {
 	for name, then := range map[string]func(t *testing.T, w *world, p *Partition, from string){
@@ -225,7 +225,7 @@ func TestTargetIsFullWhenMoveCompletes(t *testing.T) {
 			w.faults.Inject(full(to, func(c vfstest.Call) bool { return c.Op == vfstest.OpRename && strings.HasSuffix(c.Name, "-future") }))
 			w.move(t0)
 			poll.Until(t, "the partition is in "+to, func() bool { return w.dirOf(t0) == to })
-			poll.Until(t, "the old copy is deleted", func() bool {
+			poll.Until(t, "the old log is deleted", func() bool {
 				_, err := w.faults.Stat(from + "/t-0")
 				return err != nil
 			})

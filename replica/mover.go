@@ -91,8 +91,8 @@ func (m *mover) dequeue(dir string, move *storage.Move, again bool) (others bool
 
 // run carries out the moves to dir until none is left. A move has two phases:
 //
-//  1. m.copy copies the log while appends go on.
-//  2. m.switchToCopy blocks appends, copies the rest and switches logs. If too much is left for that, it returns errCannotSwitchYet,
+//  1. m.transfer copies the log while appends go on.
+//  2. m.switchToFuture blocks appends, copies the rest and switches logs. If too much is left for that, it returns errCannotSwitchYet,
 //     and the move goes to the end of the queue.
 //
 // So does a move that meets damage, until the log is repaired.
@@ -103,9 +103,9 @@ func (m *mover) run(ctx context.Context, dir string) {
 			return
 		}
 		begun := time.Now()
-		err := m.copy(ctx, move)
+		err := m.transfer(ctx, move)
 		if err == nil {
-			err = m.switchToCopy(move)
+			err = m.switchToFuture(move)
 		}
 		awaitsRepair := errors.Is(err, commitlog.ErrDamaged) && move.Active()
 		again := awaitsRepair || errors.Is(err, errCannotSwitchYet)

@@ -25,7 +25,7 @@ func (f *fetcher) objects(fp *fetchedPartition, offset int64) bool {
 	if fp.isOverruled || offset >= log.CommittedOffset() || log.MirrorState().IsDiscarding() {
 		return false
 	}
-	if fp.partition.copier.checkRestore(log, fp.role.leaderEpoch, offset) != nil { // it truncates nothing, and an operator decides
+	if fp.partition.replicator.checkRestore(log, fp.role.leaderEpoch, offset) != nil { // it truncates nothing, and an operator decides
 		return false
 	}
 	if log.Checker().VerifyEpochs(offset) != nil { // it truncates nothing, and a damaged log cannot describe itself

@@ -99,7 +99,7 @@ func (e *elections) uphold(p *Partition, epoch int32, o upheldObjection) error {
 			return nil, err
 		}
 		p.upheld.add(o)
-		e.shared.doubts.store.NoteSetBack(p.tp, o.from, o.log.Committed, p.copier.hasCopied.Load())
+		e.shared.doubts.store.NoteSetBack(p.tp, o.from, o.log.Committed, p.replicator.hasFetched.Load())
 		return current.backToElection(p.tp), nil
 	})
 	if err != nil {

@@ -21,7 +21,7 @@ func objectingFollower(t *testing.T) (f *fetcher, fp *fetchedPartition, orderTru
 	t.Helper()
 	f, all := reassignedFetcher(newWorld(t), 0)
 	fp = all[0]
-	if err := fp.partition.copier.applyFetched(fp.role, 0, fetchedData{records: recordsOfEpoch0(t, 5), highWatermark: 5}); err != nil {
+	if err := fp.partition.replicator.applyFetched(fp.role, 0, fetchedData{records: recordsOfEpoch0(t, 5), highWatermark: 5}); err != nil {
 		t.Fatal(err)
 	}
 	orderTruncation = func() {

@@ -14,11 +14,11 @@ import (
 // directory.
 const chunkBytes = 1 << 20
 
-// copyRule returns the rule for a transfer that pauses after chunksPerPause chunks of chunkSize bytes. Package pacing calls a chunk
+// transferRule returns the rule for a transfer that pauses after chunksPerPause chunks of chunkSize bytes. Package pacing calls a chunk
 // a "step". Batches are not divided, so a chunk can be smaller than chunkSize. Half of chunkSize therefore counts as a whole chunk.
 //
 // A pause lasts as long as a chunk took on average. MaxPause prevents a long pause after a disk or a leader has hung.
-func copyRule(chunkSize int32, chunksPerPause int) *pacing.Rule {
+func transferRule(chunkSize int32, chunksPerPause int) *pacing.Rule {
 	return &pacing.Rule{StepBytes: int(chunkSize) / 2, Steps: chunksPerPause, MaxPause: 100 * time.Millisecond}
 }
 

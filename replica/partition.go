@@ -21,7 +21,7 @@ const NoEpoch int32 = -1
 // of a Partition that was looked up earlier return errors.
 //
 // The methods of Partition serve the requests of clients. All other work is done by its "parts", which are its
-// roleSwapper and the fields from roleState to copier. A part has pointers to the parts that it needs, but none to the Partition.
+// roleSwapper and the fields from roleState to replicator. A part has pointers to the parts that it needs, but none to the Partition.
 // New work that has state of its own belongs in a new part.
 //
 // Concurrency: any goroutine may call the methods of a partition and its parts. roleState has the locks.
@@ -31,11 +31,11 @@ type Partition struct {
 	traffic  *traffic // the counters of the topic
 	internal bool     // the topic belongs to a coordinator
 
-	roleState roleState
-	watchers  watchers
-	Committer Committer
-	tracker   followerTracker
-	copier    copier
+	roleState  roleState
+	watchers   watchers
+	Committer  Committer
+	tracker    followerTracker
+	replicator replicator
 
 	fetcher *fetcher         // nil unless this broker is a follower; guarded by fetcherPool.mu
 	upheld  upheldObjections // the objections of followers that have ended a leadership of this broker
@@ -88,7 +88,7 @@ func newPartition(tp protocol.TopicPartition, s *shared) *Partition {
 	p.roleState.resignedEpoch.Store(-1)
 	p.Committer = Committer{shared: s, roleState: &p.roleState, watchers: &p.watchers}
 	p.tracker = followerTracker{shared: s, roleState: &p.roleState, watchers: &p.watchers, committer: &p.Committer}
-	p.copier = copier{shared: s, roleState: &p.roleState, watchers: &p.watchers, committer: &p.Committer}
+	p.replicator = replicator{shared: s, roleState: &p.roleState, watchers: &p.watchers, committer: &p.Committer}
 	return p
 }
 

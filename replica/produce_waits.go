@@ -26,7 +26,7 @@ func (c *Committer) NotifyAt(offset int64, epoch int32, notify func(error)) (can
 	return c.await(&c.waiters, func(r *role) int64 { return r.log.HighWatermark() }, offset, epoch, notify)
 }
 
-// await implements NotifyAt, and NotifyCopied for produces with acks=1. The function reached returns how far the partition has
+// await implements NotifyAt, and NotifyReplicated for produces with acks=1. The function reached returns how far the partition has
 // progressed. If that is below offset, await adds a waiter to ws.
 func (c *Committer) await(
 	ws *waiters, reached func(*role) int64, offset int64, epoch int32, notify func(error),

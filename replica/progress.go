@@ -101,7 +101,7 @@ func (t *followerTracker) applyFollowerProgress(tracked *followers, id int32, to
 	if watermarkMoved {
 		t.committer.announce(r, Commits, toWake)
 	}
-	t.committer.completeCopiedProduces()
+	t.committer.completeReplicatedProduces()
 	if shouldJoin {
 		t.proposeISR(func(r *role) []int32 {
 			if !t.shouldJoinISR(r, id) { // check again, because swapMu was released in between

@@ -59,7 +59,7 @@ func (f *fetcher) pollRemoteStart(fp *fetchedPartition) time.Duration {
 		level = slog.LevelWarn
 	}
 	fp.remoteStartFailures++
-	fp.partition.copier.failing.Store(true)
+	fp.partition.replicator.failing.Store(true)
 	f.logger.Log(context.Background(), level, "cannot continue a replica after the records in remote storage; it will be tried again",
 		"partition", fp.partition.tp.String(), "err", err)
 	return backoff.Policy{First: firstBackoff, Max: maxRemoteStartBackoff}.After(fp.remoteStartFailures)

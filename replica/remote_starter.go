@@ -62,7 +62,7 @@ func (s *remoteStarter) run(ctx context.Context, p *Partition, r *role) error {
 	if err != nil {
 		return err
 	}
-	err = p.copier.inRoleThenNotify(r, func(log *commitlog.Log) error {
+	err = p.replicator.inRoleThenNotify(r, func(log *commitlog.Log) error {
 		if end := log.EndOffset(); state.next <= end {
 			return fmt.Errorf("the remote segment ends before offset %d, and the log already ends at %d", state.next, end)
 		}

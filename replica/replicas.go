@@ -52,7 +52,7 @@ func New(cfg Config, store *storage.Store, view *cluster.View) (*Replicas, error
 	r.mover = &mover{
 		logger:         cfg.Logger,
 		rate:           cfg.MoveRate,
-		chunksPerPause: cfg.Sizes.CopySteps,
+		chunksPerPause: cfg.Sizes.TransferSteps,
 		table:          r.table,
 		shared:         s,
 		fetchers:       r.fetchers,

@@ -8,9 +8,9 @@ type Sizes struct {
 	Fetchers func(others int) int
 	// ResponseBytes is the memory for the fetch responses of all fetchers together. 0 means no limit.
 	ResponseBytes int64
-	// CopySteps paces a replica that catches up or moves to another disk. Such a replica transfers its log piece by piece, and
+	// TransferSteps paces a replica that catches up or moves to another disk. Such a replica transfers its log piece by piece, and
 	// pauses after this many pieces, to leave processor time to producers.
-	CopySteps int
+	TransferSteps int
 	// Workers is how many partitions become leader or follower in parallel. It is also how many logs one fetcher syncs to
 	// disk in parallel.
 	Workers int
@@ -21,7 +21,7 @@ func (s Sizes) withDefaults() Sizes {
 	if s.Fetchers == nil {
 		s.Fetchers = func(int) int { return 1 }
 	}
-	s.CopySteps = max(s.CopySteps, 1)
+	s.TransferSteps = max(s.TransferSteps, 1)
 	s.Workers = cmp.Or(s.Workers, 4)
 	return s
 }

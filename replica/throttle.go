@@ -57,7 +57,7 @@ func parsesAs(text string, number int32) bool {
 	return err == nil && int32(n) == number
 }
 
-// In the following methods, a followerTracker is the leader's side of a partition, and a copier is the follower's side.
+// In the following methods, a followerTracker is the leader's side of a partition, and a replicator is the follower's side.
 
 // throttled reports whether the leader's throttle applies to the partition. That is so if the topic's
 // leader.replication.throttled.replicas names this broker, the leader. It does not matter which follower fetches.
@@ -76,8 +76,8 @@ func (t *followerTracker) holdsBack(r *role, follower int32) bool {
 
 // throttled reports whether the follower's throttle applies to the partition. That is so if the topic's
 // follower.replication.throttled.replicas names this broker.
-func (c *copier) throttled(r *role) bool {
-	return isThrottled(r.log.Config().FollowerThrottledReplicas, c.roleState.tp.Partition, c.shared.broker)
+func (rep *replicator) throttled(r *role) bool {
+	return isThrottled(r.log.Config().FollowerThrottledReplicas, rep.roleState.tp.Partition, rep.shared.broker)
 }
 
 // throttleRetryDelay is how long a fetcher leaves out a throttled partition before it looks again.
@@ -90,7 +90,7 @@ func (f *fetcher) throttle(now time.Time) {
 		return
 	}
 	for fp := range f.lagging {
-		if _, alreadyLeftOut := f.delays.dueAt[fp]; !alreadyLeftOut && fp.partition.copier.throttled(fp.role) {
+		if _, alreadyLeftOut := f.delays.dueAt[fp]; !alreadyLeftOut && fp.partition.replicator.throttled(fp.role) {
 			f.leaveOut(fp)
 			f.delays.add(fp, now.Add(throttleRetryDelay))
 		}
@@ -100,7 +100,7 @@ func (f *fetcher) throttle(now time.Time) {
 // updateLagging is called after each response for a partition. It updates f.lagging, the set of partitions that lack committed records.
 // The follower's throttle stops only those partitions.
 func (f *fetcher) updateLagging(fp *fetchedPartition) {
-	if fp.partition.copier.lag.Load() > 0 {
+	if fp.partition.replicator.lag.Load() > 0 {
 		f.lagging[fp] = struct{}{}
 	} else {
 		delete(f.lagging, fp)

@@ -28,7 +28,7 @@ func TestOnlyUnsettledLeadersAreChecked(t *testing.T) {
 	mustAppend(t, p, produce, batch(t, 0, 2))
 	expect("after an append", p)
 	mustRead(t, p, fetchOf(2, 2, 7))
-	expect("after it is copied")
+	expect("after it is replicated")
 	mustRead(t, p, fetchOf(2, 1, 8))
 	expect("after the follower has lost a record", p)
 

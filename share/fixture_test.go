@@ -212,7 +212,7 @@ func (f *fixture) produce(batches ...int) {
 	}
 }
 
-// appendAsFollower appends entries to partition 0 as they are, as a follower does.
+// appendAsFollower appends entries to partition 0 as they are.
 func (f *fixture) appendAsFollower(entries ...[]byte) {
 	f.Helper()
 	for _, e := range entries {

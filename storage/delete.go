@@ -55,9 +55,9 @@ func (s *Store) Delete(partitions ...protocol.TopicPartition) error {
 
 var errMayBeOffline = fmt.Errorf("its log may be in an offline log directory: %w", kerr.KafkaStorageError)
 
-// mayHaveOldCopy reports whether a move between log directories may have left the partition's old log behind. A move notes the
+// mayHaveOldLog reports whether a move between log directories may have left the partition's old log behind. A move notes the
 // partition in movedAway only if a disk error has kept it from deleting that log.
-func (ds Directories) mayHaveOldCopy(tp protocol.TopicPartition) bool {
+func (ds Directories) mayHaveOldLog(tp protocol.TopicPartition) bool {
 	return slices.ContainsFunc(ds, func(d *directory) bool {
 		_, left := d.movedAway.Load(tp)
 		return left
@@ -98,7 +98,7 @@ func (s *Store) delete(tp protocol.TopicPartition) (*directory, error) {
 		return nil, storageError(err)
 	}
 	s.logger.Debug("partition deleted", "partition", tp.String(), "dir", d.path)
-	if s.Directories.mayHaveOldCopy(tp) {
+	if s.Directories.mayHaveOldLog(tp) {
 		return d, errMayBeOffline
 	}
 	return d, nil

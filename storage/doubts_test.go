@@ -126,7 +126,7 @@ func TestNewPartitionHasNoDoubt(t *testing.T) {
 }
 
 // The recovery point proves a loss where the high watermark does not. The log ends before its emptied segments, so that a
-// follower copies their records again.
+// follower replicates their records again.
 func TestLostSyncedRecordsMakeALogShort(t *testing.T) {
 	mem := vfstest.NewMem()
 	s := loadedAfterBoot(t, mem, "1", "/a")

@@ -48,7 +48,7 @@ func (t *logTable) endMovesOf(d *directory) (gone []*partitionLog) {
 		if m.to.dir == d {
 			gone = append(gone, m.to)
 			delete(t.moves, tp)
-			m.abandonCopy()
+			m.abandonTransfer()
 		} else if m.from != nil && m.from.dir == d {
 			// The move has lost its source. A new Move keeps the future log until the broker's next start. The old Move is no longer
 			// in the table, so it counts as ended for the goroutine that runs it.

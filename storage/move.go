@@ -22,12 +22,12 @@ import (
 type Move struct {
 	table *logTable
 	to    *partitionLog
-	// from is the current log. copier copies its records to the future log.
+	// from is the current log. transfer copies its records to the future log.
 	//
 	// Both are nil while the partition has no log in use: its log directory is offline, or the broker has not yet been told to lead or
 	// follow it. Such a move only waits in the table. Other packages never get it, so the exported methods do not check for nil.
-	from   *partitionLog
-	copier *commitlog.Copy
+	from     *partitionLog
+	transfer *commitlog.Transfer
 
 	switching switchProgress // used from Switch to Complete
 }
@@ -42,14 +42,14 @@ func (m *Move) Target() string { return m.to.dir.path }
 func (m *Move) From() *commitlog.Log { return m.from.log }
 
 // Lag returns how many offsets the future log is behind.
-func (m *Move) Lag() int64 { return m.copier.Lag() }
+func (m *Move) Lag() int64 { return m.transfer.Lag() }
 
 // Active reports whether the move goes on: it has neither ended nor been cancelled, and the old log's directory is online.
 func (m *Move) Active() bool { return m.table.moveOf(m.to.tp) == m && m.from.dir.online() }
 
-// Next copies about maxBytes; see commitlog.Copy.Next.
+// Next copies about maxBytes; see commitlog.Transfer.Next.
 func (m *Move) Next(maxBytes int32) (copied int, done bool, err error) {
-	return m.copier.Next(maxBytes)
+	return m.transfer.Next(maxBytes)
 }
 
 // EndOffset returns the end offset of the future log.
@@ -80,7 +80,7 @@ func (m *Move) Cancel() error {
 // dropFuture ends a move and deletes its future log. The caller has claimed the partition.
 func (m *Move) dropFuture() error {
 	m.table.removeMove(m)
-	m.abandonCopy()
+	m.abandonTransfer()
 	d := m.to.dir
 	m.to.log.Abandon()
 	d.forget(m.to)
@@ -98,10 +98,10 @@ func (m *Move) dropFuture() error {
 	return nil
 }
 
-// abandonCopy stops the copying of a move that is given up, and lets the current log be compacted again.
-func (m *Move) abandonCopy() {
+// abandonTransfer stops the transfer of a move that is given up, and lets the current log be compacted again.
+func (m *Move) abandonTransfer() {
 	if m.from != nil {
-		m.copier.End()
+		m.transfer.End()
 		m.from.log.Compactor.Resume()
 	}
 }

@@ -33,7 +33,7 @@ type switchProgress struct {
 // changes the current log meanwhile, and calls Complete afterwards. The new log can be used even
 // before Complete. Switch does not wait for the disk, except to rename a directory.
 //
-// The error wraps commitlog.ErrCopyIncomplete if the future log lacks records. Then, and after any
+// The error wraps commitlog.ErrTransferIncomplete if the future log lacks records. Then, and after any
 // other error, the current log stays.
 func (m *Move) Switch() (*commitlog.Log, error) {
 	release, current, err := m.table.claim(m.to.tp)
@@ -61,8 +61,8 @@ func (m *Move) checkReady(current *partitionLog) error {
 	if m.table.moveOf(tp) != m || current == nil || current != m.from {
 		return fmt.Errorf("the move of %v was cancelled: %w", tp, commitlog.ErrClosed)
 	}
-	if hasAllRecords := m.copier.IsComplete(); !hasAllRecords {
-		return fmt.Errorf("switch %v: %w", tp, commitlog.ErrCopyIncomplete)
+	if hasAllRecords := m.transfer.IsComplete(); !hasAllRecords {
+		return fmt.Errorf("switch %v: %w", tp, commitlog.ErrTransferIncomplete)
 	}
 	return nil
 }
@@ -78,7 +78,7 @@ func (m *Move) promoteFuture() error {
 		return err
 	}
 	// Finish hands over the offsets and producer states, and makes the new log's next Sync call commitSwitch.
-	if err := m.copier.Finish(m.commitSwitch); err != nil {
+	if err := m.transfer.Finish(m.commitSwitch); err != nil {
 		renameErr := m.to.log.Rename(futurePath)
 		return errors.Join(err, renameErr)
 	}

@@ -112,7 +112,7 @@ func (mv *Mover) checkSpace(current *partitionLog, target *directory) error {
 
 // attach connects a future log with the current log, and begins to copy the records. The new Move replaces any earlier one of
 // the partition in the table. After a restart, attach must be called before anything is appended to the current log, see
-// commitlog.Log.BeginCopy. If it fails, the future log is deleted.
+// commitlog.Log.BeginTransfer. If it fails, the future log is deleted.
 func (mv *Mover) attach(future, current *partitionLog) (*Move, error) {
 	// Compaction pauses during the move. Otherwise the future log could get a record but miss its tombstone, if compaction
 	// removed both in between.
@@ -120,10 +120,10 @@ func (mv *Mover) attach(future, current *partitionLog) (*Move, error) {
 	future.log.Compactor.Pause()
 	m := &Move{table: mv.table, to: future, from: current}
 	var err error
-	m.copier, err = current.log.BeginCopy(future.log)
+	m.transfer, err = current.log.BeginTransfer(future.log)
 	if err != nil {
 		current.log.Compactor.Resume()
-		m.from = nil // the copying has not begun, so dropFuture must not end it
+		m.from = nil // the transfer has not begun, so dropFuture must not end it
 		dropErr := m.dropFuture()
 		return nil, errors.Join(err, dropErr)
 	}

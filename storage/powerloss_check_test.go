@@ -90,7 +90,7 @@ func (w *world) check(claims map[string]*checkpointOffsets) error {
 			return fmt.Errorf("%v after the power loss: %w", name, err)
 		}
 		if m, ok := w.store.Mover.Moving(name); ok {
-			p.start = max(p.start, m.to.log.StartOffset()) // the copy may know of a deletion that the log has lost
+			p.start = max(p.start, m.to.log.StartOffset()) // the future log may know of a deletion that the log has lost
 		}
 		for dir, l := range claims {
 			if log.Dir() != dir+"/"+name.String() {

@@ -58,7 +58,7 @@ func (w *world) move(name protocol.TopicPartition, p *part) error {
 	}
 	copied, done, err := m.Next(int32(w.rng.IntN(1000)))
 	w.note("%v: copy %d bytes to %s", name, copied, m.Target())
-	if errors.Is(err, kerr.InconsistentTopicID) { // the copy is of an earlier topic
+	if errors.Is(err, kerr.InconsistentTopicID) { // the future log is of an earlier topic
 		return m.Cancel()
 	}
 	if err != nil {

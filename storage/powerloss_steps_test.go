@@ -211,7 +211,7 @@ func (w *world) truncate(name protocol.TopicPartition, p *part, log *commitlog.L
 	if !w.moving {
 		return nil
 	}
-	// Only a new leader has other records for the same offsets. Copies rely on that.
+	// Only a new leader has other records for the same offsets. Transfers rely on that.
 	return w.newEpoch(name, p, log)
 }
 

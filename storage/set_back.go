@@ -20,11 +20,11 @@ var outdated = Evidence{Doubt: replicastatus.Outdated, Limit: replicastatus.NoLi
 // NoteSetBack puts a log in doubt because another replica has the committed offsets from the offset from to before the offset to,
 // and this log lacks them. It does not wait for a disk. Call Doubts.SaveRaised afterwards.
 //
-// hasCopied means that the log has matched a leader's since the start. That leader was set back then, and this disk is not damaged.
-func (s *Store) NoteSetBack(tp protocol.TopicPartition, from, to int64, hasCopied bool) {
+// hasFetched means that the log has matched a leader's since the start. That leader was set back then, and this disk is not damaged.
+func (s *Store) NoteSetBack(tp protocol.TopicPartition, from, to int64, hasFetched bool) {
 	s.Doubts.raise(tp, outdated)
 	pl := s.table.get(tp)
-	if pl == nil || hasCopied {
+	if pl == nil || hasFetched {
 		return
 	}
 	damage := setBackDamage(pl.log.Dir(), "the log was set back: another replica has committed records that it lacks")

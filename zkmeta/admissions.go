@@ -60,8 +60,8 @@ func (f *Fenced) SetAdmissions(ctx context.Context, a Admissions) error {
 	if errors.Is(err, session.ErrNoNode) {
 		r, err = f.writeOne(ctx, session.Create(AdmissionsPath, data, session.Persistent))
 	}
-	firstCopySucceeded := r.Resent && errors.Is(err, session.ErrNodeExists)
-	if err != nil && !firstCopySucceeded {
+	firstAttemptSucceeded := r.Resent && errors.Is(err, session.ErrNodeExists)
+	if err != nil && !firstAttemptSucceeded {
 		return fmt.Errorf("write %s: %w", AdmissionsPath, err)
 	}
 	return nil

@@ -42,7 +42,7 @@ func (s *Brokers) SetGenerations(ctx context.Context, broker int32, generations 
 	if errors.Is(err, session.ErrNoNode) {
 		err = s.createRecursive(ctx, path, data)
 	}
-	if firstCopySucceeded := errors.Is(err, session.ErrNodeExists); err != nil && !firstCopySucceeded {
+	if firstAttemptSucceeded := errors.Is(err, session.ErrNodeExists); err != nil && !firstAttemptSucceeded {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return nil

@@ -79,7 +79,7 @@ func TestPartitions(t *testing.T) {
 			"failure under-min-isr: 1 partition has fewer in-sync replicas than min.insync.replicas, so producers with acks=all get errors. The replicas of broker 2 are missing. -> Bring broker 2 back into sync: the other problems here say why it is not. [a-0]",
 			"warning under-min-isr: 1 partition has fewer replicas than min.insync.replicas. Producers with acks=all get no error, but their records have fewer copies than the setting asks for. -> Lower min.insync.replicas of the topic, or add replicas with gracchus topic alter TOPIC --replication-factor N. [a-0]",
 		}},
-		{name: "a reassignment copies", partitions: []Partition{{Topic: "a", Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1}, Adding: []int32{2}}}},
+		{name: "a reassignment replicates", partitions: []Partition{{Topic: "a", Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1}, Adding: []int32{2}}}},
 	} {
 		t.Run(test.name, func(t *testing.T) { expect(t, Partitions(running, slices.Values(test.partitions)), test.want...) })
 	}

@@ -242,7 +242,7 @@ func TestElectedReplicaNeedNotWait(t *testing.T) {
 	}
 }
 
-// A follower with missing records must copy them, or all records of its leader, before it may lead
+// A follower with missing records must replicate them, or all records of its leader, before it may lead
 // without asking others. The high watermark of the leader does not prove it, because it is old.
 func TestFollowerIsComplete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

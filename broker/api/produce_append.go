@@ -91,7 +91,7 @@ func (p *produceCall) produceToPartition(ctx context.Context, topic *cluster.Top
 	case p.req.acks == replica.AcksNone:
 	case p.leaderMayChange(part, &result):
 		// The high watermark would not do, because it stands still while the ISR is smaller than min.insync.replicas.
-		p.await(part, (*replica.Committer).NotifyCopied, &result, codeAt)
+		p.await(part, (*replica.Committer).NotifyReplicated, &result, codeAt)
 	case result.NeedsCover:
 		p.await(part, (*replica.Committer).NotifyCovered, &result, codeAt)
 	}

@@ -40,7 +40,7 @@ func backlogFactor(t *testing.T) int {
 func slowNodes(t *testing.T, cores int, properties ...string) *nodes {
 	m := sizing.Of(48<<30, cores)
 	ns := newNodes(t, 0, properties...)
-	ns.sizes = replica.Sizes{Fetchers: m.ReplicaFetchers, ResponseBytes: m.ReplicaResponseBytes(), CopySteps: m.CopySteps()}
+	ns.sizes = replica.Sizes{Fetchers: m.ReplicaFetchers, ResponseBytes: m.ReplicaResponseBytes(), TransferSteps: m.TransferSteps()}
 	ns.network.steady = func(bytes int) time.Duration { return 250*time.Microsecond + time.Duration(bytes) }
 	ns.slowDisks = func(c vfstest.Call) time.Duration {
 		if c.Op != vfstest.OpWrite || !strings.HasSuffix(c.Name, ".log") {
@@ -52,8 +52,8 @@ func slowNodes(t *testing.T, cores int, properties ...string) *nodes {
 	return ns
 }
 
-// copyBacklog returns the MB a second at which broker 2 copies partitions from broker 1. Each has so many batches.
-func (ns *nodes) copyBacklog(partitions, batches int, records []byte, adding ...int32) float64 {
+// replicateBacklog returns the MB a second at which broker 2 replicates partitions from broker 1. Each has so many batches.
+func (ns *nodes) replicateBacklog(partitions, batches int, records []byte, adding ...int32) float64 {
 	var changes []replica.RoleChange
 	for n := range int32(partitions) {
 		tp := protocol.TopicPartition{Topic: "t", Partition: n}
@@ -73,18 +73,18 @@ func (ns *nodes) copyBacklog(partitions, batches int, records []byte, adding ...
 		ns.t.Fatal(err)
 	}
 	for _, c := range changes {
-		isCopied := func() bool { return ns.log(2, c.Partition).EndOffset() >= ns.log(1, c.Partition).EndOffset() }
-		poll.Within(10*time.Second-time.Since(begun)).Every(100*time.Microsecond).Until(ns.t, fmt.Sprint(c.Partition, " is copied"), isCopied)
+		isReplicated := func() bool { return ns.log(2, c.Partition).EndOffset() >= ns.log(1, c.Partition).EndOffset() }
+		poll.Within(10*time.Second-time.Since(begun)).Every(100*time.Microsecond).Until(ns.t, fmt.Sprint(c.Partition, " is replicated"), isReplicated)
 	}
 	return float64(partitions*batches*len(records)) / 1e6 / time.Since(begun).Seconds()
 }
 
-func TestFetchersCopyInParallel(t *testing.T) {
+func TestFetchersReplicateInParallel(t *testing.T) {
 	rates := map[int]float64{}
 	for _, fetchers := range []int{1, 4, 16} {
 		synctest.Test(t, func(t *testing.T) {
 			ns := slowNodes(t, 2, fmt.Sprint("num.replica.fetchers=", fetchers))
-			rates[fetchers] = ns.copyBacklog(16, 2*backlogFactor(t), batch(1, 256<<10))
+			rates[fetchers] = ns.replicateBacklog(16, 2*backlogFactor(t), batch(1, 256<<10))
 			t.Logf("%d fetchers: %.0f MB/s", fetchers, rates[fetchers])
 		})
 	}
@@ -101,7 +101,7 @@ func TestReassignmentFollowsTheCores(t *testing.T) {
 		rates := map[int]float64{}
 		for _, cores := range []int{2, 64} {
 			synctest.Test(t, func(t *testing.T) {
-				rates[cores] = slowNodes(t, cores).copyBacklog(c.partitions, 16/c.partitions*backlogFactor(t), batch(1, 1000<<10), 2)
+				rates[cores] = slowNodes(t, cores).replicateBacklog(c.partitions, 16/c.partitions*backlogFactor(t), batch(1, 1000<<10), 2)
 				t.Logf("%d partitions, %d cores: %.0f MB/s", c.partitions, cores, rates[cores])
 			})
 		}
@@ -111,7 +111,7 @@ func TestReassignmentFollowsTheCores(t *testing.T) {
 	}
 }
 
-// While the number of fetchers changes under load, all records are copied and committed, and the ISRs stay.
+// While the number of fetchers changes under load, all records are replicated and committed, and the ISRs stay.
 func TestNumberOfFetchersChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const partitions, rounds = 12, 60
@@ -214,7 +214,7 @@ func TestSmallerResponsesOfLeadersAreCounted(t *testing.T) {
 			ns := newNodes(t, 0)
 			ns.sizes = replica.Sizes{ResponseBytes: c.memory}
 			ns.startAll(2)
-			ns.copyBacklog(4, c.batches, batch(1, 256<<10))
+			ns.replicateBacklog(4, c.batches, batch(1, 256<<10))
 			if u := ns.brokers[2].replicas.Budgets()[0]; (u.Full > 0) != c.want {
 				t.Errorf("%+v: the usage is %+v", c, u)
 			}

@@ -73,7 +73,7 @@ func (ns *nodes) same(tp protocol.TopicPartition, end int64, ids ...int32) {
 	}
 }
 
-func TestFollowersCopy(t *testing.T) {
+func TestFollowersReplicate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ns := newNodes(t, 3)
 		ns.create(t0, 1, 2, 3)

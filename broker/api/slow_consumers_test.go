@@ -51,10 +51,10 @@ func TestSlowConsumersHoldUpNobody(t *testing.T) {
 		w.send(w.conn, produce, 9)
 		synctest.Wait()
 		for offset := range int64(2) {
-			copying := fetchOne("other", 0, offset)
-			copying.ReplicaID, copying.MaxWaitMillis = 2, 0
-			w.send(follower, copying, 12)
-			w.receive(follower, copying)
+			replicating := fetchOne("other", 0, offset)
+			replicating.ReplicaID, replicating.MaxWaitMillis = 2, 0
+			w.send(follower, replicating, 12)
+			w.receive(follower, replicating)
 		}
 		if code := w.receive(w.conn, produce).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode; code != 0 {
 			t.Errorf("Produce: error code %d", code)

@@ -20,7 +20,7 @@ func printPlan(cmd *cobra.Command, p plan.Plan, rate int64) error {
 		return nil
 	}
 	table := output.NewTable(cmd.OutOrStdout(), "TOPIC", "PARTITION", "FROM", "TO", "COPY")
-	copies := 0
+	newReplicas := 0
 	incoming := map[int32]int64{} // the bytes that each broker receives
 	isTerminal := table.Width != 0
 	for i, m := range p.Moves {
@@ -29,7 +29,7 @@ func printPlan(cmd *cobra.Command, p plan.Plan, rate int64) error {
 		}
 		added := m.Added()
 		for _, id := range added {
-			copies++
+			newReplicas++
 			incoming[id] += m.Bytes / int64(len(added)) // m.Bytes is the sum for all new replicas
 		}
 	}
@@ -48,7 +48,7 @@ func printPlan(cmd *cobra.Command, p plan.Plan, rate int64) error {
 		lines = append(lines, [2]string{fmt.Sprint("broker ", b.ID), change})
 	}
 	fmt.Fprintf(out, "\n%s\nThe plan changes %s, and copies %s with %s.",
-		output.Columns(lines), text.Count(len(p.Moves), "partition"), text.Count(copies, "replica"), plan.Size(p.Bytes))
+		output.Columns(lines), text.Count(len(p.Moves), "partition"), text.Count(newReplicas, "replica"), plan.Size(p.Bytes))
 	// The throttle is per broker, so the busiest broker decides the time. A time of a second or less is not mentioned.
 	if rate > 0 && most > rate {
 		fmt.Fprintf(out, " With a throttle of %s/s, that takes about %s or more.", plan.Size(rate), secondsText(most/rate))

@@ -55,14 +55,14 @@ func diskMoves(
 			continue
 		}
 		m := DiskMove{ID: id, From: original.dir, To: dir}
-		futureCopy, moving := future[id]
+		futureLog, moving := future[id]
 		switch {
 		case original.dir != dir:
 			m.Bytes = original.bytes
 			m.BytesLeft = original.bytes
-			m.Begun = futureCopy.dir == dir
+			m.Begun = futureLog.dir == dir
 			if m.Begun {
-				m.BytesLeft = max(original.bytes-futureCopy.bytes, 0)
+				m.BytesLeft = max(original.bytes-futureLog.bytes, 0)
 			}
 			all = append(all, m)
 		case moving: // the replica is in dir, but is moving out of it; m cancels that move

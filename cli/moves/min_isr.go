@@ -154,8 +154,8 @@ func (c Cluster) ReadMinISR(ctx context.Context, s *State, topics []string) erro
 
 // lowerMinISR lowers min.insync.replicas of the internal topics that would refuse writes during these moves, which must be sorted
 // and add replicas. For a user without the rights, the moves begin all the same.
-func (c Cluster) lowerMinISR(ctx context.Context, copies []plan.Move) error {
-	internal := lists.Filter(copies, func(m plan.Move) bool { return protocol.IsOwnTopic(m.Topic) })
+func (c Cluster) lowerMinISR(ctx context.Context, transfers []plan.Move) error {
+	internal := lists.Filter(transfers, func(m plan.Move) bool { return protocol.IsOwnTopic(m.Topic) })
 	for _, topic := range topicsOf(internal) {
 		replicas := slices.Min(lists.Map(movesOf(internal, topic), func(m plan.Move) int { return len(m.From) }))
 		err := c.retry(ctx, func() error { return c.lowerMinISROf(ctx, topic, replicas) })

@@ -54,9 +54,9 @@ func progressOf(s *State, running []plan.Move) Progress {
 			r.Bytes = p.Bytes * int64(len(m.Added()))       // the total to fetch: the partition's size for each new replica
 			for _, id := range lists.Without(m.To, p.ISR) { // the target replicas that are not in sync, whether new or not
 				if b := s.Broker(id); b != nil {
-					copied, _ := b.size(m.ID)
-					r.BytesLeft += max(p.Bytes-copied, 0)
-					lacks[b] += max(p.Bytes-copied, 0)
+					transferred, _ := b.size(m.ID)
+					r.BytesLeft += max(p.Bytes-transferred, 0)
+					lacks[b] += max(p.Bytes-transferred, 0)
 				} else if slices.Contains(m.Added(), id) {
 					r.BytesLeft += p.Bytes // the broker is down and reports no size, so assume that its new replica is empty
 				}

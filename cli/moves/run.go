@@ -92,28 +92,28 @@ func (c Cluster) checkCurrent(ctx context.Context, moves []plan.Move) error {
 // throttleAndAssign makes the changes of Start, and tries to undo them after an error.
 func (c Cluster) throttleAndAssign(ctx context.Context, moves []plan.Move, rate int64) error {
 	// A move that adds no replica has nothing to replicate. It ends at once and cannot be cancelled, so such moves come last.
-	var copies, others []plan.Move
+	var transfers, others []plan.Move
 	for _, m := range moves {
 		if len(m.Added()) > 0 {
-			copies = append(copies, m)
+			transfers = append(transfers, m)
 		} else if !slices.Equal(m.From, m.To) {
 			others = append(others, m)
 		}
 	}
 	if rate > 0 {
-		if err := c.Throttle(ctx, copies, rate); err != nil {
+		if err := c.Throttle(ctx, transfers, rate); err != nil {
 			if _, undoErr := c.Unthrottle(ctx); undoErr != nil && !refused(undoErr) {
 				return withCancelAdvice(err)
 			}
 			return fmt.Errorf("%w; no move has begun", err)
 		}
 	}
-	if err := c.lowerMinISR(ctx, copies); err != nil {
+	if err := c.lowerMinISR(ctx, transfers); err != nil {
 		return c.undoStart(ctx, nil, rate, err)
 	}
-	for _, some := range [][]plan.Move{copies, others} {
+	for _, some := range [][]plan.Move{transfers, others} {
 		if err := c.assign(ctx, some); err != nil {
-			return c.undoStart(ctx, slices.Concat(copies, others), rate, err)
+			return c.undoStart(ctx, slices.Concat(transfers, others), rate, err)
 		}
 	}
 	return nil

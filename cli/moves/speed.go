@@ -24,12 +24,12 @@ func (s *Speed) Add(at time.Time, left int64) (rate int64, timeLeft time.Duratio
 		s.samples = s.samples[1:]
 	}
 	span := at.Sub(s.samples[0].at)
-	copied := s.samples[0].left - left
-	if span < time.Second || copied <= 0 {
+	transferred := s.samples[0].left - left
+	if span < time.Second || transferred <= 0 {
 		stalled = span >= speedWindow
 		return 0, 0, stalled
 	}
-	perSecond := float64(copied) / span.Seconds()
+	perSecond := float64(transferred) / span.Seconds()
 	const longest = 1e9                                      // seconds; more would overflow
 	secondsLeft := min(float64(left)/perSecond, longest) + 1 // add 1, because the conversion rounds down and 0 means no estimate
 	return int64(perSecond), time.Duration(secondsLeft) * time.Second, false

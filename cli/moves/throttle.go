@@ -22,7 +22,7 @@ func (c Cluster) Throttle(ctx context.Context, moves []plan.Move, rate int64) er
 	if len(entries) == 0 {
 		return nil
 	}
-	copying := copyingBrokers(moves)
+	transferring := transferringBrokers(moves)
 	return c.retry(ctx, func() error {
 		s, err := c.metadata(ctx, c.Client)
 		if err != nil {
@@ -33,7 +33,7 @@ func (c Cluster) Throttle(ctx context.Context, moves []plan.Move, rate int64) er
 			return err
 		}
 		for _, b := range s.Brokers {
-			if !copying[b.ID] {
+			if !transferring[b.ID] {
 				continue
 			}
 			if err := c.planRate(ctx, change, b.ID, rate); err != nil {
@@ -47,8 +47,8 @@ func (c Cluster) Throttle(ctx context.Context, moves []plan.Move, rate int64) er
 	})
 }
 
-// copyingBrokers returns the brokers that send or receive records for the moves.
-func copyingBrokers(moves []plan.Move) map[int32]bool {
+// transferringBrokers returns the brokers that send or receive records for the moves.
+func transferringBrokers(moves []plan.Move) map[int32]bool {
 	brokers := map[int32]bool{}
 	for _, m := range moves {
 		if len(m.Added()) == 0 {

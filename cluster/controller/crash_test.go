@@ -123,8 +123,8 @@ var crashCases = []crashCase{
 		name: "reassignment",
 		run: func(tc *testCluster) {
 			tc.reassign(Reassignment{TopicPartition: protocol.TopicPartition{Topic: "t", Partition: 2}, Replicas: []int32{1, 2}}, Reassignment{TopicPartition: protocol.TopicPartition{Topic: "t", Partition: 3}, Replicas: []int32{3}})
-			tc.copyUntilMoved("t", 2)
-			tc.copyUntilMoved("t", 3)
+			tc.replicateUntilMoved("t", 2)
+			tc.replicateUntilMoved("t", 3)
 		},
 		check: func(tc *testCluster, states map[string]zkmeta.PartitionEntry) error {
 			return tc.checkReplicas(states, map[string][]int32{"t-2": {1, 2}, "t-3": {3}})
@@ -136,7 +136,7 @@ var crashCases = []crashCase{
 			tp := protocol.TopicPartition{Topic: "t", Partition: 2}
 			tc.reassign(Reassignment{TopicPartition: tp, Replicas: []int32{1}})
 			tc.reassign(Reassignment{TopicPartition: tp, Replicas: nil})
-			tc.copyUntilMoved("t", 2)
+			tc.replicateUntilMoved("t", 2)
 		},
 		check: func(tc *testCluster, states map[string]zkmeta.PartitionEntry) error {
 			return tc.checkReplicas(states, map[string][]int32{"t-2": {3, 2}})
@@ -196,8 +196,8 @@ func (tc *testCluster) reassign(requests ...Reassignment) {
 	}
 }
 
-// copyUntilMoved lets the replicas of a partition get in sync until it has moved.
-func (tc *testCluster) copyUntilMoved(topic string, number int32) {
+// replicateUntilMoved lets the replicas of a partition get in sync until it has moved.
+func (tc *testCluster) replicateUntilMoved(topic string, number int32) {
 	tp := protocol.TopicPartition{Topic: topic, Partition: number}
 	poll.Every(100*time.Millisecond).Until(tc.t, "the partition has moved", func() bool {
 		found, err := tc.admin.Topics.Assignments(tc.ctx, []string{topic}, nil)

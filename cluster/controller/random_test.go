@@ -172,8 +172,8 @@ func (h *history) reassignAsOldTool() string {
 	return fmt.Sprint("reassign as an old tool: ", targets, " ", err)
 }
 
-// copyAll lets all replicas get in sync.
-func (h *history) copyAll() {
+// replicateAll lets all replicas get in sync.
+func (h *history) replicateAll() {
 	names, err := h.admin.Topics.List(h.ctx, nil)
 	h.must(err)
 	topics, err := h.admin.Topics.Assignments(h.ctx, names, nil)
@@ -245,7 +245,7 @@ func (h *history) heal() {
 	time.Sleep(30 * time.Second)
 	synctest.Wait()
 	for range 4 {
-		h.copyAll()
+		h.replicateAll()
 		time.Sleep(time.Second)
 		synctest.Wait()
 	}

@@ -16,23 +16,23 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// compactedCopy is a compacted topic with one partition. Its follower loses its files while it
-// is stopped. After the restart it copies the leader's compacted log.
-type compactedCopy struct {
+// compactedReplica is a compacted topic with one partition. Its follower loses its files while it
+// is stopped. After the restart it replicates the leader's compacted log.
+type compactedReplica struct {
 	topic            string
 	leader, follower int
 }
 
-// compactedCopies are one topic that Kafka copies from Gracchus, and one that Gracchus copies
+// compactedReplicas are one topic that Kafka replicates from Gracchus, and one that Gracchus replicates
 // from Kafka.
-var compactedCopies = []compactedCopy{{"compacted-by-ours", ourBroker, 1}, {"compacted-by-kafka", 2, ourBroker}}
+var compactedReplicas = []compactedReplica{{"compacted-by-ours", ourBroker, 1}, {"compacted-by-kafka", 2, ourBroker}}
 
 // compact lets the leader of each topic compact the log so that batches without records remain.
 // No broker compacts the topics afterwards.
 func (m *mixed) compact() {
 	m.t.Helper()
 	const segment = 4 << 10
-	for _, c := range compactedCopies {
+	for _, c := range compactedReplicas {
 		create := kmsg.NewPtrCreateTopicsRequest()
 		create.TimeoutMillis = int32(slowly.Milliseconds())
 		topic := kmsg.NewCreateTopicsRequestTopic()
@@ -58,7 +58,7 @@ func (m *mixed) compact() {
 			}
 		}
 	}
-	for _, c := range compactedCopies {
+	for _, c := range compactedReplicas {
 		leader := m.cluster.Member(c.leader)
 		upTo(slowly).Until(m.t, c.topic+" is compacted up to its last segment", func() bool {
 			segments, err := filepath.Glob(filepath.Join(replicaDir(leader, c.topic, 0), "*.log"))
@@ -74,10 +74,10 @@ func (m *mixed) compact() {
 	}
 }
 
-// loseCompacted deletes the replicas that a broker must copy again. The broker must be stopped.
+// loseCompacted deletes the replicas that a broker must fetch again. The broker must be stopped.
 func (m *mixed) loseCompacted(id int) {
 	m.t.Helper()
-	for _, c := range compactedCopies {
+	for _, c := range compactedReplicas {
 		if c.follower == id {
 			if err := os.RemoveAll(replicaDir(m.cluster.Member(id), c.topic, 0)); err != nil {
 				m.t.Fatal(err)
@@ -86,11 +86,11 @@ func (m *mixed) loseCompacted(id int) {
 	}
 }
 
-// checkCompacted waits until a broker has copied the lost replicas. It compares them with the
+// checkCompacted waits until a broker has fetched the lost replicas. It compares them with the
 // leader's files byte for byte.
 func (m *mixed) checkCompacted(id int) {
 	m.t.Helper()
-	for _, c := range compactedCopies {
+	for _, c := range compactedReplicas {
 		if c.follower != id {
 			continue
 		}
@@ -98,15 +98,15 @@ func (m *mixed) checkCompacted(id int) {
 			told := describe(m.t.Context(), m.client, c.topic)
 			return told != nil && len(told.Topics[0].Partitions) == 1 && len(told.Topics[0].Partitions[0].ISR) == 2
 		})
-		original, copied := wholeLog(m.t, m.cluster.Member(c.leader), c.topic), wholeLog(m.t, m.cluster.Member(id), c.topic)
-		if at, same := differ(original, copied); !same {
-			m.t.Errorf("%s: the replicas of the brokers %d and %d differ from offset %d on (%d and %d bytes)", c.topic, id, c.leader, at, len(copied), len(original))
+		original, replicated := wholeLog(m.t, m.cluster.Member(c.leader), c.topic), wholeLog(m.t, m.cluster.Member(id), c.topic)
+		if at, same := differ(original, replicated); !same {
+			m.t.Errorf("%s: the replicas of the brokers %d and %d differ from offset %d on (%d and %d bytes)", c.topic, id, c.leader, at, len(replicated), len(original))
 		}
 		batches, empty := countBatches(original)
 		if empty == 0 {
 			m.t.Errorf("%s: compaction left no empty batch, but this test needs one", c.topic)
 		}
-		m.t.Logf("broker %d has copied %s: %d batches, of which %d are empty", id, c.topic, batches, empty)
+		m.t.Logf("broker %d has replicated %s: %d batches, of which %d are empty", id, c.topic, batches, empty)
 	}
 }
 

@@ -220,22 +220,22 @@ func (w *damageWorld) damageOften(m *harness.Member, target damagetest.Target, m
 	for i := range damagesPerRound {
 		wantsDirectory := setsBack && i == 0
 		fits := func(d damagetest.Damage) bool {
-			return d.IsDirectory == wantsDirectory && (moment != afterAllStopped || !w.hitsOnlyCopy(m, d))
+			return d.IsDirectory == wantsDirectory && (moment != afterAllStopped || !w.hitsOnlyReplica(m, d))
 		}
 		w.damage([]*harness.Member{m}, []damagetest.Target{target}, moment, fits)
 	}
 }
 
-// hitsOnlyCopy reports whether a damage hits what a broker has written after the others had stopped. No replica is intact there, so
+// hitsOnlyReplica reports whether a damage hits what a broker has written after the others had stopped. No replica is intact there, so
 // only an operator's skip would help. The simulator tests that.
-func (w *damageWorld) hitsOnlyCopy(victim *harness.Member, d damagetest.Damage) bool {
+func (w *damageWorld) hitsOnlyReplica(victim *harness.Member, d damagetest.Damage) bool {
 	var others []damagetest.Target
 	for _, m := range w.cluster.Members {
 		if m != victim {
 			others = append(others, damagetest.Target{FS: vfs.OS(), Dir: m.Options.Dirs[0]})
 		}
 	}
-	hits, err := d.HitsOnlyCopy(others...)
+	hits, err := d.HitsOnlyReplica(others...)
 	require(w.t, "read the other replicas", err)
 	return hits
 }

@@ -97,7 +97,7 @@ func recordsInLog(t *testing.T, log string) (records []*kgo.Record) {
 	return records
 }
 
-// diskBook knows which records a cluster must have: all acknowledged ones, except those whose last copy a fault has destroyed.
+// diskBook knows which records a cluster must have: all acknowledged ones, except those whose last replica a fault has destroyed.
 type diskBook struct {
 	mu    sync.Mutex
 	acked recordSet
@@ -138,7 +138,7 @@ func (b *diskBook) audit(destroyed recordSet, read func(acked recordSet) recordS
 	return missing.without(lost), lost
 }
 
-// TestDiskBookFinds checks that only the destruction of its last copy excuses a missing record.
+// TestDiskBookFinds checks that only the destruction of its last replica excuses a missing record.
 func TestDiskBookFinds(t *testing.T) {
 	kept, changed, moved, gone := storedRecord{"t-0", 0, "a"}, storedRecord{"t-0", 1, "b"}, storedRecord{"t-0", 2, "c"}, storedRecord{"t-0", 4, "d"}
 	commit := storedCommit("g")

@@ -33,7 +33,7 @@ const (
 )
 
 // diskLoad slowly writes records with acks=all, and commits offsets. Its producer is not idempotent, because a fault
-// may destroy the last copy of a record, and leave a gap in the sequence numbers.
+// may destroy the last replica of a record, and leave a gap in the sequence numbers.
 type diskLoad struct {
 	t        *testing.T
 	cluster  *harness.Cluster
@@ -47,7 +47,7 @@ func startDiskLoad(t *testing.T, c *harness.Cluster) *diskLoad {
 	ctx, cancel := context.WithCancel(t.Context())
 	producer := client(t, c.Addrs(), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.ProduceRequestTimeout(2*time.Second), kgo.RequestTimeoutOverhead(time.Second))
-	// A repeated commit could be stored twice, and the book could not tell which copy was acknowledged.
+	// A repeated commit could be stored twice, and the book could not tell which one was acknowledged.
 	committer := kadm.NewClient(client(t, c.Addrs(), kgo.RequestRetries(0)))
 	var running sync.WaitGroup
 	l := &diskLoad{t: t, cluster: c, book: newDiskBook(), topics: []string{offsetsTopic}, replicas: map[string][]int32{}}

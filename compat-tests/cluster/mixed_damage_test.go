@@ -64,7 +64,7 @@ func testMixedDamage(t *testing.T, replace func(*harness.Member)) {
 	}
 
 	second.Terminate(time.Minute)
-	for _, topic := range topics { // so that the other kind of broker copies the holes, and need not compact
+	for _, topic := range topics { // so that the other kind of broker replicates the holes, and need not compact
 		require(t, "remove the follower's log", os.RemoveAll(filepath.Join(second.Options.Dirs[0], topic+"-0")))
 	}
 	replace(second)

@@ -38,9 +38,9 @@ func TestMoveDiskEndsEarly(t *testing.T) {
 			t.Fatal(err)
 		}
 		limit := time.AfterFunc(time.Minute, func() { _ = following.Process.Kill() })
-		upTo(time.Minute).Until(t, "the copy exists", func() bool {
-			copies, _ := filepath.Glob(filepath.Join(dirs[1], "*-future"))
-			return len(copies) > 0
+		upTo(time.Minute).Until(t, "the future log exists", func() bool {
+			futures, _ := filepath.Glob(filepath.Join(dirs[1], "*-future"))
+			return len(futures) > 0
 		})
 		o.run(end.command)
 		if err := following.Wait(); !limit.Stop() || err == nil || !strings.Contains(stderr.String(), end.want) {

@@ -21,8 +21,8 @@ import (
 const (
 	movingBrokers = 4
 
-	// moveRate limits the copying of each broker, in bytes per second. Without it, hardly a fault would hit
-	// a copy.
+	// moveRate limits the transfers of each broker, in bytes per second. Without it, hardly a fault would hit
+	// a transfer.
 	moveRate = "1500000"
 
 	// moveLimit is the time limit of each step. It is long, because this test is not about speed: TestFaults
@@ -49,7 +49,7 @@ func TestMoves(t *testing.T) {
 	}
 	w.cluster = harness.StartCluster(t, harness.ClusterOptions{Brokers: movingBrokers, Dirs: dirs, Own: w.zookeeper, Properties: []string{
 		"replica.lag.time.max.ms=3000", "log.segment.bytes=1000000", "log.segment.delete.delay.ms=100",
-		"replication.quota.window.num=2", "alter.log.dirs.replication.quota.window.num=2", // so that a copy cannot use the rate of the time before
+		"replication.quota.window.num=2", "alter.log.dirs.replication.quota.window.num=2", // so that a transfer cannot use the rate of the time before
 	}})
 	w.client = client(t, w.cluster.Addrs())
 	for _, throttle := range []string{"replica.alter.log.dirs.io.max.bytes.per.second", "follower.replication.throttled.rate"} {

@@ -30,7 +30,7 @@ const slowly = 4 * time.Minute
 // TestMixedRestarts restarts the brokers of a cluster one after the other. Two of them are Kafka
 // 3.9.2, and one is ours. After its restart a broker must never return a topic with only some of its
 // partitions, and it must keep all high watermarks that it had stored. Two brokers lose a replica of a
-// compacted topic while they are stopped, and copy it again.
+// compacted topic while they are stopped, and replicate it again.
 //
 // The first case has 400 partitions. The others take minutes. They run only if CLUSTER_PARTITIONS sets
 // the number of partitions, as scripts/torture mixed does.

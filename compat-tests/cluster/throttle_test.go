@@ -14,7 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// TestThrottledMove copies partitions to a new replica while the leader's or the follower's throttle limits
+// TestThrottledMove replicates partitions to a new replica while the leader's or the follower's throttle limits
 // the rate. The rate must hold, replicas in sync must not wait, and without the throttle the rest must
 // arrive at once.
 func TestThrottledMove(t *testing.T) {
@@ -75,12 +75,12 @@ func TestThrottledMove(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			copied := sizeOn(t, admin, 2, side)
+			replicated := sizeOn(t, admin, 2, side)
 			took := time.Since(began)
-			t.Logf("%d bytes after %v, and %d records to replicas in sync meanwhile", copied, took, small)
+			t.Logf("%d bytes after %v, and %d records to replicas in sync meanwhile", replicated, took, small)
 			// A fetch may exceed the limit once, by its size.
-			if most := int64(took.Seconds()*rate) + 2<<20; copied == 0 || copied > most {
-				t.Errorf("the new replica has %d bytes after %v, want some, and at most %d", copied, took, most)
+			if most := int64(took.Seconds()*rate) + 2<<20; replicated == 0 || replicated > most {
+				t.Errorf("the new replica has %d bytes after %v, want some, and at most %d", replicated, took, most)
 			}
 			if small < enough {
 				t.Errorf("only %d records in %v were acknowledged by replicas in sync", small, took)
@@ -89,7 +89,7 @@ func TestThrottledMove(t *testing.T) {
 			alterBrokers(t, cl, 2, throttle, nil)
 			rest := timeUntil(t, 30*time.Second, "the new replica is in sync", inSync)
 			t.Logf("the rest arrived %v after the end of the throttle", rest)
-			if throttled := time.Duration(records-copied>>20) * time.Second; rest > throttled/2 {
+			if throttled := time.Duration(records-replicated>>20) * time.Second; rest > throttled/2 {
 				t.Errorf("the rest arrived after %v; with the throttle it would take %v", rest, throttled)
 			}
 		})

@@ -51,10 +51,10 @@ func TestMovedPartition(t *testing.T) {
 }
 
 // The old replica has a part of the records, and leads before the new one starts.
-func TestMovedPartitionWithOldCopy(t *testing.T) {
+func TestMovedPartitionWithOldReplica(t *testing.T) {
 	t.Parallel()
 	for _, writes := range []bool{false, true} {
-		t.Run(fmt.Sprint("the old copy gets new records: ", writes), func(t *testing.T) {
+		t.Run(fmt.Sprint("the old replica gets new records: ", writes), func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, 2)
 			c.create("orders", forever, []int32{1})
@@ -66,7 +66,7 @@ func TestMovedPartitionWithOldCopy(t *testing.T) {
 			c.produce("orders")
 			c.restore(1, file)
 			c.start(1)
-			c.await("the old copy leads", c.unsettled)
+			c.await("the old replica leads", c.unsettled)
 			if writes {
 				c.produce("orders")
 			}

@@ -11,7 +11,7 @@ import (
 
 // appender writes batches to the active segment, begins new segments, and tells the other parts
 // of the log about both. It does not check that the offsets of the batches continue the log. The caller of its methods
-// holds core.mu. Only appendCopy takes that lock itself.
+// holds core.mu. Only appendTransferred takes that lock itself.
 type appender struct {
 	*core
 	reader    *Reader

@@ -131,7 +131,7 @@ func (r *testReplica) scrubAll() {
 	}
 }
 
-// catchUp copies what a truncation at the start has removed.
+// catchUp replicates what a truncation at the start has removed.
 func (r *testReplica) catchUp(all []record.Batch) {
 	r.follow(slices.DeleteFunc(slices.Clone(all), func(b record.Batch) bool { return b.BaseOffset() < r.EndOffset() }))
 }

@@ -192,7 +192,7 @@ func TestRepairRefusesWrongOffers(t *testing.T) {
 }
 
 // Each replica of a compacted log is consistent in itself, but a mixture of two would bring a deleted record back.
-func TestCompactedLogIsCopiedAsAWhole(t *testing.T) {
+func TestCompactedLogIsFetchedAsAWhole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := plainScript(t, 30)
 		r := newTestReplica(t, 700)
@@ -207,7 +207,7 @@ func TestCompactedLogIsCopiedAsAWhole(t *testing.T) {
 		must(t, r.Repair(t.Context(), RepairOptions{Replicas: offering(h.content())}))
 		checkHealed(t, r, h)
 		if cleaned := r.Compactor.CleanedOffset(); cleaned != notCleaned {
-			t.Errorf("the copy counts as compacted below %d", cleaned)
+			t.Errorf("the repaired log counts as compacted below %d", cleaned)
 		}
 	})
 }
@@ -498,20 +498,20 @@ func TestUploadAndMoveStopAtDamage(t *testing.T) {
 			if err := files.Verify(func() {}); !errors.Is(err, ErrDamaged) {
 				t.Errorf("the check of an upload returns %v", err)
 			}
-			move, err := r.BeginCopy(target.Log)
+			move, err := r.BeginTransfer(target.Log)
 			must(t, err)
-			copyAll := func() error {
+			transferAll := func() error {
 				for {
 					if _, done, err := move.Next(1000); done || err != nil {
 						return err
 					}
 				}
 			}
-			if err := copyAll(); !errors.Is(err, ErrDamaged) || target.EndOffset() != 4 {
+			if err := transferAll(); !errors.Is(err, ErrDamaged) || target.EndOffset() != 4 {
 				t.Errorf("the move ends at %d with %v, want it to stop at 4", target.EndOffset(), err)
 			}
 			must(t, r.Repair(t.Context(), RepairOptions{Replicas: offering(h.content())}))
-			must(t, copyAll())
+			must(t, transferAll())
 			checkHealed(t, target, h)
 		})
 	}

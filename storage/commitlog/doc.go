@@ -32,7 +32,7 @@
 //
 // A [Log] appends, truncates, closes and reports its offsets. Its parts do the rest: [Reader],
 // [Metadata], [Producers], [Flusher], [Limit], [Tier], [Retention], [Compactor] and [Checker]. [Open] loads a log and
-// recovers it after a crash. A [Copy] moves it to another directory while it is in use. All logs
+// recovers it after a crash. A [Transfer] moves it to another directory while it is in use. All logs
 // of a broker share one [FileCache].
 //
 // # Tiered storage

@@ -43,9 +43,9 @@ type Log struct {
 	appender  appender
 
 	core
-	disk    Disk
-	aside   Aside
-	copying atomic.Pointer[Copy] // the running Copy of this log, or nil
+	disk     Disk
+	aside    Aside
+	transfer atomic.Pointer[Transfer] // the running Transfer of this log, or nil
 }
 
 // core is what the parts of a log share. Each part has one pointer to it. Separate pointers to its fields would

@@ -7,7 +7,7 @@ import (
 
 // Mark creates an empty file in the log's directory, unless it exists. Such a mark records a fact about the log, for example that
 // its topic has a certain setting. A restore can then learn the fact even if ZooKeeper's data is lost. Mark does not sync the
-// file, and a [Copy] of the log to another log directory does not get its marks.
+// file, and a [Transfer] of the log to another log directory does not get its marks.
 func (l *Log) Mark(name string) error { return l.dir.touch(name) }
 
 // HasMark reports whether Mark was called with this name.

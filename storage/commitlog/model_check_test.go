@@ -16,8 +16,8 @@ func (m *model) checkOffsets() {
 		m.fatalf("offsets are start %d, hw %d, end %d; want %d, %d, %d", l.StartOffset(), l.HighWatermark(), l.EndOffset(), m.start, m.hw, m.end)
 	}
 	m.ok(checkInvariants(l))
-	if m.copied != nil {
-		m.ok(checkInvariants(m.copied.to))
+	if m.future != nil {
+		m.ok(checkInvariants(m.future.to))
 	}
 }
 

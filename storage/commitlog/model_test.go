@@ -61,8 +61,8 @@ type model struct {
 	seq      map[int64]int32 // next sequence number of each producer
 	open     map[int64]bool  // producers with an open transaction
 
-	copied *modelCopy // nil except in TestModelCopied
-	tier   *modelTier // nil except in TestModelTiered
+	future *modelTransfer // nil except in TestModelTransferred
+	tier   *modelTier     // nil except in TestModelTiered
 
 	scarce  bool // the disk is full now and then
 	refused int  // operations for which there was no room
@@ -170,8 +170,8 @@ func (m *model) run(steps int) {
 		default:
 			m.crash()
 		}
-		if m.copied != nil {
-			m.copied.step()
+		if m.future != nil {
+			m.future.step()
 		}
 		if m.tier != nil {
 			m.tier.step()
@@ -427,8 +427,8 @@ func (m *model) retain() {
 }
 
 func (m *model) closeAndOpen() {
-	m.copied.leave(true)
-	defer m.copied.enter(true)
+	m.future.leave(true)
+	defer m.future.enter(true)
 	// A log that never had a record is closed without a sync. After a power loss, its indexes may have their full
 	// size again, which does no harm. Closing such a log once more leaves its files as they are.
 	untouched := m.log.Flusher.emptyAndUntouched && m.log.segments.active().synced
@@ -459,8 +459,8 @@ func (m *model) closeAndOpen() {
 }
 
 func (m *model) kill() {
-	m.copied.leave(false)
-	defer m.copied.enter(false)
+	m.future.leave(false)
+	defer m.future.enter(false)
 	m.log.Abandon()
 	m.mem = m.mem.Kill()
 	m.note("kill")
@@ -473,8 +473,8 @@ func (m *model) kill() {
 }
 
 func (m *model) crash() {
-	m.copied.leave(false)
-	defer m.copied.enter(false)
+	m.future.leave(false)
+	defer m.future.enter(false)
 	m.log.Abandon()
 	m.mem = m.mem.Crash(m.rng)
 	m.note("crash (synced %d, point %d)", m.synced, m.point)

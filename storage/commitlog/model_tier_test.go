@@ -20,7 +20,7 @@ func TestModelTiered(t *testing.T) {
 		m.o.HasStartOffset, m.scarce = true, seed%3 == 1
 		m.tier = &modelTier{model: m}
 		if seed%3 == 2 {
-			m.beginCopies()
+			m.beginTransfers()
 		}
 		for m.tier.remoteSteps == 0 {
 			m.run(150)

@@ -156,16 +156,16 @@ func (r *repair) rehearse(s *segment) (found []piece, err error) {
 		if d.Segment != s.base || d.From == d.To {
 			continue
 		}
-		c, err := r.newCopy(s, nil)
+		rb, err := r.newRebuilder(s, nil)
 		if err != nil {
 			return nil, err
 		}
-		err = c.copy(d.From, min(d.To, c.limit))
-		c.close()
+		err = rb.copy(d.From, min(d.To, rb.limit))
+		rb.close()
 		if err != nil {
 			return nil, err
 		}
-		found = append(found, c.damaged...)
+		found = append(found, rb.damaged...)
 	}
 	return found, nil
 }
@@ -263,22 +263,22 @@ func (r *repair) replace(compaction *Compaction, s *segment, found []piece) erro
 		return err
 	}
 	defer to.Discard()
-	c, err := r.newCopy(s, to)
+	rb, err := r.newRebuilder(s, to)
 	if err != nil {
 		return err
 	}
-	defer c.close()
-	c.modified = modified
-	if err := c.copyAll(); err != nil {
+	defer rb.close()
+	rb.modified = modified
+	if err := rb.copyAll(); err != nil {
 		return err
 	}
 	if err := r.checkLacking(); err != nil {
 		return err
 	}
-	if err := c.setAside(append(found, c.damaged...)); err != nil {
+	if err := rb.setAside(append(found, rb.damaged...)); err != nil {
 		return err
 	}
-	for _, lost := range c.skipped {
+	for _, lost := range rb.skipped {
 		if err := r.options.GiveUp(lost.from, lost.to); err != nil {
 			return err
 		}
@@ -287,7 +287,7 @@ func (r *repair) replace(compaction *Compaction, s *segment, found []piece) erro
 	if err := to.Finish(modified); err != nil {
 		return err
 	}
-	if c.prefersReplicas {
+	if rb.prefersReplicas {
 		r.log.noteTruncation(s.base) // a move to another disk must not mix the old segments with the new ones
 	}
 	return nil

@@ -27,25 +27,25 @@ var (
 	ErrNotCommitted = errors.New("it has not returned the records yet")
 )
 
-// copyFromReplica copies some batches from c.next on, and below the offset end. The error may be ErrUnrepairable.
+// fetchFromReplica fetches some batches from rb.next on, and below the offset end. The error may be ErrUnrepairable.
 //
 // The same offset with the same leader epoch is the same record, so the batches must have the epochs of this log's list. If the list
 // itself is in question, or may lack epochs that compaction has emptied, the word of a replica in sync is enough (trustsInSync).
-func (c *segmentCopy) copyFromReplica(end int64, trustsInSync bool) error {
-	offer, err := c.findOffer(c.next, end, trustsInSync)
+func (rb *rebuilder) fetchFromReplica(end int64, trustsInSync bool) error {
+	offer, err := rb.findOffer(rb.next, end, trustsInSync)
 	if err != nil {
 		return err
 	}
-	c.repair.donors[offer.Broker] = true
+	rb.repair.donors[offer.Broker] = true
 	if len(offer.Batches) == 0 { // compaction has left nothing below end
-		c.next = end
+		rb.next = end
 	}
 	for rest := offer.Batches; len(rest) > 0; {
 		h, b, next, err := splitBatch(rest)
 		if err != nil {
 			return err
 		}
-		if err := c.add(h, b); err != nil {
+		if err := rb.add(h, b); err != nil {
 			return err
 		}
 		rest = next
@@ -55,20 +55,20 @@ func (c *segmentCopy) copyFromReplica(end int64, trustsInSync bool) error {
 
 // findOffer returns the first offer that can be used, with only its usable batches. Where compaction explains no hole, an offer
 // that begins with one counts only if no replica has more.
-func (c *segmentCopy) findOffer(offset, end int64, trustsInSync bool) (Offer, error) {
+func (rb *rebuilder) findOffer(offset, end int64, trustsInSync bool) (Offer, error) {
 	var withHole *Offer
 	var unanswered error
-	for offer, err := range c.repair.options.Replicas(offset) {
+	for offer, err := range rb.repair.options.Replicas(offset) {
 		if err != nil {
 			if unanswered == nil || errors.Is(unanswered, ErrReplicaAbsent) { // a broker that runs may answer soon
 				unanswered = err
 			}
 			continue
 		}
-		first, usable, ok := c.usable(offer, offset, end, trustsInSync)
+		first, usable, ok := rb.usable(offer, offset, end, trustsInSync)
 		offer.Batches = usable
 		switch {
-		case ok && (first.base <= offset || first.magic < 2 || c.mayHaveHoles(c.segment)):
+		case ok && (first.base <= offset || first.magic < 2 || rb.mayHaveHoles(rb.segment)):
 			return offer, nil
 		case ok && withHole == nil:
 			withHole = &offer
@@ -85,8 +85,8 @@ func (c *segmentCopy) findOffer(offset, end int64, trustsInSync bool) (Offer, er
 
 // usable returns the beginning of an offer that can follow what the new segment has. ok is false if its first batch cannot. If
 // that batch is intact and begins at or after end, ok is true without any batch.
-func (c *segmentCopy) usable(offer Offer, offset, end int64, trustsInSync bool) (first header, batches []byte, ok bool) {
-	previous := c.written
+func (rb *rebuilder) usable(offer Offer, offset, end int64, trustsInSync bool) (first header, batches []byte, ok bool) {
+	previous := rb.written
 	size := 0
 	for rest := offer.Batches; len(rest) > 0; {
 		h, b, next, err := splitBatch(rest)
@@ -96,20 +96,20 @@ func (c *segmentCopy) usable(offer Offer, offset, end int64, trustsInSync bool) 
 		if size == 0 {
 			first = h
 			ok = h.base >= end
-		} else if h.base > previous.nextOffset() && h.magic >= 2 && !c.mayHaveHoles(c.segment) {
+		} else if h.base > previous.nextOffset() && h.magic >= 2 && !rb.mayHaveHoles(rb.segment) {
 			break // the next request decides about the hole
 		}
-		listed, agrees := c.listedEpoch(h)
-		if agrees && h.base < end && h.last >= c.limit {
-			c.repair.diverges = true
+		listed, agrees := rb.listedEpoch(h)
+		if agrees && h.base < end && h.last >= rb.limit {
+			rb.repair.diverges = true
 		}
-		confirmsOwn := c.contradicted.size > 0 && h.epoch == c.contradicted.epoch // two batches outweigh the list
+		confirmsOwn := rb.contradicted.size > 0 && h.epoch == rb.contradicted.epoch // two batches outweigh the list
 		// A list that was collected from the batches lacks the start of an epoch that lies in the damage.
-		mayBeUnlisted := listed < h.epoch && h.epoch <= c.epochAfter
+		mayBeUnlisted := listed < h.epoch && h.epoch <= rb.epochAfter
 		// Above the high watermark, this log may diverge. Its truncation ends that, and the other batches might not fit the segment.
-		isTrusted := (trustsInSync || mayBeUnlisted) && offer.InSync && h.last < c.offsets.highWatermark.Load()
+		isTrusted := (trustsInSync || mayBeUnlisted) && offer.InSync && h.last < rb.offsets.highWatermark.Load()
 		hasRightEpoch := agrees || confirmsOwn || isTrusted && h.epoch >= previous.epoch
-		if h.base >= end || h.last >= c.limit || !fits(c.segment.base, h.last) || !hasRightEpoch {
+		if h.base >= end || h.last >= rb.limit || !fits(rb.segment.base, h.last) || !hasRightEpoch {
 			break
 		}
 		ok = true

@@ -13,45 +13,45 @@ import (
 // This file gives up offsets that no replica has. Empty batches take their place, which all clients skip. Markers among the lost
 // batches are built again. Otherwise a transaction would stay open, or share the outcome of its producer's next one.
 
-// skip passes over the damaged offsets from c.next on, up to the first one that a replica has, or up to end. It gives them up if it may.
-func (c *segmentCopy) skip(d damage, end int64) error {
-	from := c.next
-	to, err := c.findEndOfLoss(from, end)
+// skip passes over the damaged offsets from rb.next on, up to the first one that a replica has, or up to end. It gives them up if it may.
+func (rb *rebuilder) skip(d damage, end int64) error {
+	from := rb.next
+	to, err := rb.findEndOfLoss(from, end)
 	if err != nil {
 		return err
 	}
-	c.repair.lacking = append(c.repair.lacking, offsetRange{from, to})
-	if mayGiveUp := c.repair.options.MayGiveUp; mayGiveUp == nil || !mayGiveUp(from, to) {
+	rb.repair.lacking = append(rb.repair.lacking, offsetRange{from, to})
+	if mayGiveUp := rb.repair.options.MayGiveUp; mayGiveUp == nil || !mayGiveUp(from, to) {
 		d.isLacking = true
-		_ = c.noteDamage(&d) // the repair fails later, in checkLacking
-		c.repair.refused = append(c.repair.refused, offsetRange{from, to})
-		c.next = to
+		_ = rb.noteDamage(&d) // the repair fails later, in checkLacking
+		rb.repair.refused = append(rb.repair.refused, offsetRange{from, to})
+		rb.next = to
 		return nil
 	}
-	if c.to == nil {
-		c.next = to
+	if rb.to == nil {
+		rb.next = to
 		return nil
 	}
-	markers, err := c.lostMarkers(from, to)
+	markers, err := rb.lostMarkers(from, to)
 	if err != nil {
 		return err
 	}
-	c.skipped = append(c.skipped, offsetRange{from, to})
+	rb.skipped = append(rb.skipped, offsetRange{from, to})
 	stops := append(slices.Collect(maps.Keys(markers)), to)
-	for _, e := range c.epochs.all() {
+	for _, e := range rb.epochs.all() {
 		if from < e.offset && e.offset < to {
 			stops = append(stops, e.offset)
 		}
 	}
 	slices.Sort(stops)
 	for _, stop := range slices.Compact(stops) {
-		if c.next < stop {
-			if err := c.addFiller(c.next, stop); err != nil {
+		if rb.next < stop {
+			if err := rb.addFiller(rb.next, stop); err != nil {
 				return err
 			}
 		}
 		if marker, isMarker := markers[stop]; isMarker {
-			if err := c.addBuilt(marker, stop); err != nil {
+			if err := rb.addBuilt(marker, stop); err != nil {
 				return err
 			}
 		}
@@ -60,12 +60,12 @@ func (c *segmentCopy) skip(d damage, end int64) error {
 }
 
 // findEndOfLoss returns the first offset after from that a replica has, or end. It doubles its steps, and then halves them.
-func (c *segmentCopy) findEndOfLoss(from, end int64) (int64, error) {
+func (rb *rebuilder) findEndOfLoss(from, end int64) (int64, error) {
 	lost, found := from, end
 	for step := int64(1); lost+1 < found; step *= 2 {
 		offset := lost + min(step, (found-lost)/2)
 		step = min(step, end-from) // against an overflow
-		_, err := c.findOffer(offset, end, c.mayHaveHoles(c.segment))
+		_, err := rb.findOffer(offset, end, rb.mayHaveHoles(rb.segment))
 		switch {
 		case errors.Is(err, ErrUnrepairable):
 			lost = offset
@@ -81,16 +81,16 @@ func (c *segmentCopy) findEndOfLoss(from, end int64) (int64, error) {
 // lostMarkers returns the markers that the offsets [from, to) must have had, by offset. The transaction index has those that abort.
 // Any other transaction that has ended there has committed. But if a recovery has built the index without the damaged batches, the
 // outcome is unknown, and the transaction is aborted.
-func (c *segmentCopy) lostMarkers(from, to int64) (map[int64]record.Batch, error) {
+func (rb *rebuilder) lostMarkers(from, to int64) (map[int64]record.Batch, error) {
 	open := map[int64]producerstate.Producer{}
-	for _, p := range c.repair.producers.WithOpenTransaction() {
+	for _, p := range rb.repair.producers.WithOpenTransaction() {
 		open[p.ID] = p
 	}
 	markers := map[int64]record.Batch{}
 	nextAborted := map[int64]int64{} // by producer, where its next aborted transaction begins
-	err := c.segment.indexes().txns.each(func(_ int, t AbortedTxn) bool {
-		if p, _ := c.repair.producers.Producer(t.ProducerID); from <= t.LastOffset && t.LastOffset < to {
-			markers[t.LastOffset] = record.EndTxnMarker(t.ProducerID, max(p.Epoch, 0), max(p.CoordinatorEpoch, 0), false, c.timestamp())
+	err := rb.segment.indexes().txns.each(func(_ int, t AbortedTxn) bool {
+		if p, _ := rb.repair.producers.Producer(t.ProducerID); from <= t.LastOffset && t.LastOffset < to {
+			markers[t.LastOffset] = record.EndTxnMarker(t.ProducerID, max(p.Epoch, 0), max(p.CoordinatorEpoch, 0), false, rb.timestamp())
 		}
 		if p, isOpen := open[t.ProducerID]; isOpen && t.LastOffset >= from && t.FirstOffset <= p.TxnFirstOffset {
 			delete(open, t.ProducerID)
@@ -103,17 +103,17 @@ func (c *segmentCopy) lostMarkers(from, to int64) (map[int64]record.Batch, error
 	if err != nil {
 		return nil, err
 	}
-	if err := c.dropEndingLater(open, nextAborted, to); err != nil {
+	if err := rb.dropEndingLater(open, nextAborted, to); err != nil {
 		return nil, err
 	}
-	commits := c.findLeftOut(from, to) == nil
+	commits := rb.findLeftOut(from, to) == nil
 	offset := from
 	for _, id := range slices.Sorted(maps.Keys(open)) {
 		for markers[offset] != nil {
 			offset++
 		}
 		if p := open[id]; offset < to {
-			markers[offset] = record.EndTxnMarker(id, p.Epoch, max(p.CoordinatorEpoch, 0), commits, c.timestamp())
+			markers[offset] = record.EndTxnMarker(id, p.Epoch, max(p.CoordinatorEpoch, 0), commits, rb.timestamp())
 		}
 	}
 	return markers, nil
@@ -122,11 +122,11 @@ func (c *segmentCopy) lostMarkers(from, to int64) (map[int64]record.Batch, error
 // dropEndingLater removes the transactions that need no marker before an offset: a later marker commits them, or they are still open
 // at the end of the segment. If nothing shows which are open there, it removes all. A marker after the offset in nextAborted belongs
 // to a later transaction. It can be the first one that is intact.
-func (c *segmentCopy) dropEndingLater(open map[int64]producerstate.Producer, nextAborted map[int64]int64, from int64) error {
+func (rb *rebuilder) dropEndingLater(open map[int64]producerstate.Producer, nextAborted map[int64]int64, from int64) error {
 	if len(open) == 0 {
 		return nil
 	}
-	atEnd, err := c.repair.log.Producers.snapshots.read(c.limit)
+	atEnd, err := rb.repair.log.Producers.snapshots.read(rb.limit)
 	if err != nil {
 		clear(open)
 		return nil //nolint:nilerr // an open transaction is safer than a guessed commit
@@ -136,7 +136,7 @@ func (c *segmentCopy) dropEndingLater(open map[int64]producerstate.Producer, nex
 			delete(open, p.ID)
 		}
 	}
-	batches, err := c.verifyAt(from)
+	batches, err := rb.verifyAt(from)
 	if err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ type Flusher struct {
 	// emptyAndUntouched means that the log was empty when it was loaded and has not changed since, so Close has nothing to sync.
 	// It is guarded by mu.
 	emptyAndUntouched bool
-	// commitSwitch is set only in a log that has just replaced another one, in a move to another log directory (Copy.Finish). The
+	// commitSwitch is set only in a log that has just replaced another one, in a move to another log directory (Transfer.Finish). The
 	// function records the switch on disk, so that this log is loaded after a crash, and not the old one. Each Sync calls it until it
 	// has succeeded once, and fails if it fails. It is called and removed with syncMu held.
 	commitSwitch atomic.Pointer[func() error]

@@ -148,7 +148,7 @@ func (part remotePart) replaceSegment(l *Log) error {
 	return l.dir.syncOrFail()
 }
 
-// remotePart returns the remote part of this log. It serves a move to another log directory (see Copy). The new log there installs
+// remotePart returns the remote part of this log. It serves a move to another log directory (see Transfer). The new log there installs
 // the part, so that only the local segments have to be copied. ok is false if the log has no remote records.
 func (t *Tier) remotePart() (part remotePart, ok bool, err error) {
 	t.syncMu.Lock()

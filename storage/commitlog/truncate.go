@@ -92,7 +92,7 @@ func (t truncation) cutSegments(remaining, removed []*segment, end, size int64) 
 	l.Flusher.truncate(end, size)
 	l.Compactor.onTruncated(end)
 	l.offsets.truncate(end)
-	l.noteTruncation(end) // tells a Copy, which may be moving the log to another directory
+	l.noteTruncation(end) // tells a Transfer, which may be moving the log to another directory
 	l.segments.publish(slices.Clip(remaining))
 	l.Reader.tail.reset(s, end, size)
 	s.size.Store(size)

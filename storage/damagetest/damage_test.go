@@ -139,17 +139,17 @@ func TestMetaPropertiesCanAlwaysBeRestored(t *testing.T) {
 	}
 }
 
-func TestOnlyCopyIsRecognized(t *testing.T) {
+func TestOnlyReplicaIsRecognized(t *testing.T) {
 	others := []Target{targetWith(t, versionWith(t, 10)), targetWith(t, versionWith(t, 19))}
 	for to, want := range map[int64]bool{10: false, 19: false, 20: true} {
 		d := Damage{Path: segmentName, from: to - 2, to: to}
-		if got, err := d.HitsOnlyCopy(others...); got != want || err != nil {
+		if got, err := d.HitsOnlyReplica(others...); got != want || err != nil {
 			t.Errorf("damage below offset %d: got %v and %v, want %v", to, got, err, want)
 		}
 	}
 }
 
-func TestEachBatchKeepsTwoIntactCopies(t *testing.T) {
+func TestEachBatchKeepsTwoIntactReplicas(t *testing.T) {
 	before := versionWith(t, 20)
 	size := len(batchAt(t, 0, "key", "value"))
 	for seed := range uint64(100) {
@@ -181,7 +181,7 @@ func TestEachBatchKeepsTwoIntactCopies(t *testing.T) {
 }
 
 // Both replicas have only the hole from offset 0 on, and then one batch.
-func TestHoleKeepsAnIntactCopy(t *testing.T) {
+func TestHoleKeepsAnIntactReplica(t *testing.T) {
 	var targets []Target
 	for _, offset := range []int64{7, 9} {
 		targets = append(targets, targetWith(t, Version{segmentName: {content: batchAt(t, offset, "key", "value")}}))

@@ -16,10 +16,10 @@ func (h Host) ReplicaFetchers(others int) int {
 // ReplicaResponseBytes is the memory for the responses that followers get from all their leaders together.
 func (h Host) ReplicaResponseBytes() int64 { return h.buffer(4<<20, h.HeapBytes/4) }
 
-// CopySteps is the number of steps between two pauses, when a follower catches up or a log moves between disks. Each step
+// TransferSteps is the number of steps between two pauses, when a follower catches up or a log moves between disks. Each step
 // transfers one piece of the log. The pause leaves a core to producers, which matters less with many cores. The number has an
 // upper limit, because the pauses also relieve the disks and the network.
-func (h Host) CopySteps() int { return min(max(h.Cores/2, 1), 8) }
+func (h Host) TransferSteps() int { return min(max(h.Cores/2, 1), 8) }
 
 // DirectoryAppendBytes is how many bytes of clients' records may wait for one log directory. It is a small part of the memory
 // for requests, so that a disk that hangs leaves memory for the requests to other disks.
@@ -51,7 +51,7 @@ var replicationBudgets = []Budget{
 	},
 	{
 		What: "steps for one pause, when a replica catches up or moves", Unit: Count, Follows: "half of the cores, from 1 to 8",
-		Value:    asInt64(Host.CopySteps),
+		Value:    asInt64(Host.TransferSteps),
 		WhenFull: "The copy pauses.", Metric: "kafka_server_replicafetchermanager_maxlag",
 	},
 	{

@@ -17,9 +17,9 @@ import (
 // operatorPatience is how long an operator watches the victim's open damage. A repair is tried at least every 15 seconds.
 const operatorPatience = 20 * time.Second
 
-// skipOnlyCopies acts as an operator. It skips damaged records of the victim that no other replica has ever copied. The checker still
+// skipOnlyReplicas acts as an operator. It skips damaged records of the victim that no other replica has ever replicated. The checker still
 // fails if they were committed.
-func (s *damageSite) skipOnlyCopies() {
+func (s *damageSite) skipOnlyReplicas() {
 	b := s.victim.Broker()
 	for deadline := time.Now().Add(operatorPatience); b != nil && time.Now().Before(deadline); time.Sleep(time.Second) {
 		open := b.Parts().Store.Damage.Current()

@@ -56,7 +56,7 @@ func newDamagePlan(rnd *rand.Rand) plan {
 		whileRunning, whileRunning, whileRunning, beforeKill, afterStop, afterKill, afterPowerLoss,
 		afterAllStopped, afterAllStopped, afterAllRebooted,
 	}
-	if d.hitsAll { // a further damage could hit the last intact copy
+	if d.hitsAll { // a further damage could hit the last intact replica
 		count = 1
 		// Not afterAllRebooted: each replica would take its damage for the torn end that a power failure leaves.
 		moments = []moment{whileRunning, whileRunning, afterAllStopped}

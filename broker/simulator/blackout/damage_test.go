@@ -88,7 +88,7 @@ func (s *damageSite) run() {
 		}
 		time.Sleep(between(s.rnd, 1, 3*time.Second))
 	}
-	s.skipOnlyCopies()
+	s.skipOnlyReplicas()
 	s.history.beginEra()
 	s.awaitProgress(slices.Concat(s.writers, s.readers)) // the end state shows why a client makes none
 	s.stop(s.writers)

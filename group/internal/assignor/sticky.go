@@ -50,16 +50,16 @@ func Sticky(a *Application) (active, standby [][]Partition) {
 	statefulCount := len(tasks)
 	tasks = a.appendTasks(tasks, withoutState)
 
-	// A "replica" of a task is the active task or one of its standbys. For each replica per task, placeCopies appends a table to
+	// A "replica" of a task is the active task or one of its standbys. For each replica per task, placeReplicas appends a table to
 	// s.holders. Such a table, of the type owners, has one slot for each task, with the member that holds the replica.
 	const activesPerTask = 1
-	s.placeCopies(tasks, taskCounts, activesPerTask)
+	s.placeReplicas(tasks, taskCounts, activesPerTask)
 
 	otherProcesses := len(s.byProcess) - 1 // all but the one that has the active task
 	if standbysPerTask := min(a.Standbys, otherProcesses); standbysPerTask > 0 {
 		stateful := tasks[:statefulCount]
 		shuffle(stateful)
-		s.placeCopies(stateful, taskCounts, standbysPerTask)
+		s.placeReplicas(stateful, taskCounts, standbysPerTask)
 	}
 
 	activeTable, standbyTables := s.holders[0], s.holders[1:]

@@ -18,16 +18,16 @@ type sticky struct {
 	extrasLeft int32 // how many more members may reach quota+1; it can be negative if a member had to be overloaded
 
 	// dealt has the replicas that went to a member that lacks their state. Moving them again loses nothing.
-	dealt []dealtCopy
+	dealt []dealtReplica
 }
 
-type dealtCopy struct {
+type dealtReplica struct {
 	task Partition
 	slot *int32 // in sticky.holders
 }
 
-// placeCopies assigns perTask further replicas of each task. taskCounts has the number of tasks of each subtopology.
-func (s *sticky) placeCopies(tasks []Partition, taskCounts []int32, perTask int) {
+// placeReplicas assigns perTask further replicas of each task. taskCounts has the number of tasks of each subtopology.
+func (s *sticky) placeReplicas(tasks []Partition, taskCounts []int32, perTask int) {
 	for range perTask {
 		s.holders = append(s.holders, newOwners(taskCounts))
 	}
@@ -126,7 +126,7 @@ func (s *sticky) deal(t Partition) {
 		}
 	}
 	s.give(m, slot)
-	s.dealt = append(s.dealt, dealtCopy{task: t, slot: slot})
+	s.dealt = append(s.dealt, dealtReplica{task: t, slot: slot})
 }
 
 // previousHolder returns a member that had the task, and whose process has no replica of it yet. It returns nobody if there is

@@ -18,7 +18,7 @@ func threadsOf(sizes ...int) (members []Thread) {
 }
 
 // assignTasks runs the assignor, checks what holds for each result, and makes it the members' targets. It returns how many
-// active tasks went to a process that lacked their state, and how many copies went to a member that did not have them.
+// active tasks went to a process that lacked their state, and how many replicas went to a member that did not have them.
 func assignTasks(t testing.TB, a *Application) (cold, moved int) {
 	t.Helper()
 	type place struct {
@@ -184,7 +184,7 @@ func TestStickyLeavesAnUnchangedGroupAlone(t *testing.T) {
 		a := &Application{Tasks: []int32{24, 7}, Stateful: []bool{true, false}, Standbys: 1, Members: threadsOf(sizes...)}
 		assignTasks(t, a)
 		if _, moved := assignTasks(t, a); moved > 0 {
-			t.Errorf("processes of the sizes %v: %d copies move", sizes, moved)
+			t.Errorf("processes of the sizes %v: %d replicas move", sizes, moved)
 		}
 	}
 }

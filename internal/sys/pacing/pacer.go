@@ -58,14 +58,14 @@ func (r *Rule) PauseAfter(step Work) time.Duration {
 type Work struct {
 	Bytes int
 	Took  time.Duration
-	// Copied and Arrived are set only when a growing log is read into another log. They are the records that were transferred,
+	// Transferred and Arrived are set only when a growing log is read into another log. They count the records that were read,
 	// and those that the first log got meanwhile.
-	Copied, Arrived int64
+	Transferred, Arrived int64
 }
 
 // Urgent reports whether the log grows so fast that work with pauses might never catch up: it has got more than one new record
 // for every four that were transferred.
-func (w Work) Urgent() bool { return 4*w.Arrived > w.Copied }
+func (w Work) Urgent() bool { return 4*w.Arrived > w.Transferred }
 
 // Pacer divides work into steps. The zero value is ready. One goroutine at a time uses it.
 type Pacer struct {
@@ -89,7 +89,7 @@ func (p *Pacer) GiveWay(ctx context.Context, producers *Producers, r *Rule, w Wo
 func (p *Pacer) Add(w Work) {
 	p.sincePause.Bytes += w.Bytes
 	p.sincePause.Took += w.Took
-	p.sincePause.Copied += w.Copied
+	p.sincePause.Transferred += w.Transferred
 	p.sincePause.Arrived += w.Arrived
 }
 

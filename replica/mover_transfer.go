@@ -11,18 +11,18 @@ import (
 )
 
 const (
-	// maxCopyBytes is the most bytes that the mover copies at a time.
-	maxCopyBytes = 8 << 20
-	// minCopyChunk is the fewest bytes that the mover copies at a time, however low the throttle is.
-	minCopyChunk = 64 << 10
+	// maxMoveChunk is the most bytes that the mover copies at a time.
+	maxMoveChunk = 8 << 20
+	// minMoveChunk is the fewest bytes that the mover copies at a time, however low the throttle is.
+	minMoveChunk = 64 << 10
 )
 
-// copy copies the records that the log has at the call, and makes the future log durable.
-func (m *mover) copy(ctx context.Context, move *storage.Move) error {
+// transfer copies the records that the log has at the call, and makes the future log durable.
+func (m *mover) transfer(ctx context.Context, move *storage.Move) error {
 	syncs := backgroundSync{sync: move.Sync} // lets the disk write earlier chunks while later ones are copied
-	copyErr := m.copyChunks(ctx, move, &syncs)
+	transferErr := m.transferChunks(ctx, move, &syncs)
 	syncErr := syncs.wait()
-	if err := errors.Join(copyErr, syncErr); err != nil {
+	if err := errors.Join(transferErr, syncErr); err != nil {
 		return err
 	}
 	syncErr = move.Sync()
@@ -30,21 +30,21 @@ func (m *mover) copy(ctx context.Context, move *storage.Move) error {
 	return errors.Join(syncErr, saveErr)
 }
 
-// copyChunks copies up to the end offset that the log has at the call. It obeys the throttle. Without a throttle, it
+// transferChunks copies up to the end offset that the log has at the call. It obeys the throttle. Without a throttle, it
 // pauses after every m.chunksPerPause chunks while producers are active, to leave the disk to them. A pause lasts about as long
 // as one chunk took.
-func (m *mover) copyChunks(ctx context.Context, move *storage.Move, syncs *backgroundSync) error {
+func (m *mover) transferChunks(ctx context.Context, move *storage.Move, syncs *backgroundSync) error {
 	endAtCall := move.From().EndOffset()
 	var pacer pacing.Pacer
-	rule := copyRule(chunkBytes, m.chunksPerPause)
+	rule := transferRule(chunkBytes, m.chunksPerPause)
 	rule.MinPause = time.Millisecond // a chunk from the page cache takes less, but the disk still has to write it
 	for ctx.Err() == nil {
 		pauseForProducers := !m.rate.Limited() && m.shared.producers.Active()
-		most := int64(maxCopyBytes)
+		most := int64(maxMoveChunk)
 		if pauseForProducers {
 			most = chunkBytes
 		}
-		size, wait := m.rate.Next(time.Now(), minCopyChunk, most) // the throttle allows size bytes now, or demands a wait
+		size, wait := m.rate.Next(time.Now(), minMoveChunk, most) // the throttle allows size bytes now, or demands a wait
 		if wait > 0 {
 			if !move.Active() { // do not keep waiting for a move that was cancelled
 				break
@@ -69,9 +69,9 @@ func (m *mover) copyChunks(ctx context.Context, move *storage.Move, syncs *backg
 		}
 		if pauseForProducers {
 			// The pacer skips the pause if records arrive so fast that the future log might never catch up.
-			copied := move.EndOffset() - endBefore
-			arrived := copied + move.Lag() - lagBefore // the records that were appended to the original meanwhile
-			work := pacing.Work{Bytes: n, Took: time.Since(begun), Copied: copied, Arrived: arrived}
+			transferred := move.EndOffset() - endBefore
+			arrived := transferred + move.Lag() - lagBefore // the records that were appended to the original meanwhile
+			work := pacing.Work{Bytes: n, Took: time.Since(begun), Transferred: transferred, Arrived: arrived}
 			pacer.GiveWay(ctx, m.shared.producers, rule, work)
 		}
 	}

@@ -8,12 +8,12 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// This file appends to the target of a Copy (copy.go).
+// This file appends to the target of a Transfer (transfer.go).
 
-// appendCopy appends a range of one of the source's segments. It copies the bytes from file to file, and then reads the batch
+// appendTransferred appends a range of one of the source's segments. It copies the bytes from file to file, and then reads the batch
 // headers to update the target's state. It returns how many bytes it has appended. That is 0 if the source was truncated meanwhile.
-func (a *appender) appendCopy(r *Range, c *Copy) (copied int, err error) {
-	sourceSegmentEnd := c.source.segments.nextBase(r.segment, c.source.EndOffset())
+func (a *appender) appendTransferred(r *Range, t *Transfer) (copied int, err error) {
+	sourceSegmentEnd := t.source.segments.nextBase(r.segment, t.source.EndOffset())
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if err := a.status.checkOpen(); err != nil {
@@ -26,7 +26,7 @@ func (a *appender) appendCopy(r *Range, c *Copy) (copied int, err error) {
 	if err := a.metadata.write(); err != nil {
 		return 0, a.status.failUnlessFull("writing the metadata", err)
 	}
-	if err := a.rollForCopy(r, sourceSegmentEnd); err != nil {
+	if err := a.rollForTransfer(r, sourceSegmentEnd); err != nil {
 		return 0, err
 	}
 	s := a.segments.active()
@@ -37,7 +37,7 @@ func (a *appender) appendCopy(r *Range, c *Copy) (copied int, err error) {
 	}
 	defer s.file.release()
 	err = vfs.Copy(file, position, r.File.(vfs.File), r.Pos, int64(r.Len))
-	sourceTruncated := c.truncation.isPending()
+	sourceTruncated := t.truncation.isPending()
 	if err != nil || sourceTruncated {
 		// Remove the copied bytes. After an error they are incomplete. A truncated source may have been overwritten while it was read.
 		if terr := file.Truncate(position); terr != nil {
@@ -48,7 +48,7 @@ func (a *appender) appendCopy(r *Range, c *Copy) (copied int, err error) {
 		}
 		return 0, nil
 	}
-	end, err := a.noteCopied(s, file, position, position+int64(r.Len))
+	end, err := a.noteTransferred(s, file, position, position+int64(r.Len))
 	if err != nil {
 		return 0, err
 	}
@@ -57,15 +57,15 @@ func (a *appender) appendCopy(r *Range, c *Copy) (copied int, err error) {
 			return 0, a.status.fail("copying", err)
 		}
 	}
-	err = a.metadata.copyEpochsUpToEnd(&c.source.Metadata)
+	err = a.metadata.copyEpochsUpToEnd(&t.source.Metadata)
 	return int(end - position), err
 }
 
-// rollForCopy begins a new segment if the range r needs one. The caller holds mu.
-func (a *appender) rollForCopy(r *Range, sourceSegmentEnd int64) error {
+// rollForTransfer begins a new segment if the range r needs one. The caller holds mu.
+func (a *appender) rollForTransfer(r *Range, sourceSegmentEnd int64) error {
 	s := a.segments.active()
 	lastOffset := sourceSegmentEnd - 1 // the last offset of r is not known yet, so assume the highest possible one
-	needsRoll, err := s.needsRollForCopy(r, lastOffset)
+	needsRoll, err := s.needsRollForTransfer(r, lastOffset)
 	if err != nil {
 		return a.status.fail("reading an index", err)
 	}
@@ -84,8 +84,8 @@ func (a *appender) rollForCopy(r *Range, sourceSegmentEnd int64) error {
 	return a.roll(newBase)
 }
 
-// needsRollForCopy reports whether the range r does not fit into s or its indexes, or begins a segment of the source.
-func (s *segment) needsRollForCopy(r *Range, lastOffset int64) (bool, error) {
+// needsRollForTransfer reports whether the range r does not fit into s or its indexes, or begins a segment of the source.
+func (s *segment) needsRollForTransfer(r *Range, lastOffset int64) (bool, error) {
 	if !fits(s.base, lastOffset) {
 		return true, nil
 	}
@@ -103,9 +103,9 @@ func (s *segment) needsRollForCopy(r *Range, lastOffset int64) (bool, error) {
 	return beginsSourceSegment || tooLarge || offsetsFull || timesFull, nil
 }
 
-// noteCopied updates indexes, producers and offsets for the batches between two positions of the active segment. It returns the
+// noteTransferred updates indexes, producers and offsets for the batches between two positions of the active segment. It returns the
 // position where the last whole batch ends. Any error stops the log for good.
-func (a *appender) noteCopied(s *segment, file vfs.File, from, to int64) (end int64, err error) {
+func (a *appender) noteTransferred(s *segment, file vfs.File, from, to int64) (end int64, err error) {
 	s.synced = false
 	interval := a.cfg.Load().IndexIntervalBytes
 	last := max(a.offsets.end.Load(), s.base) - 1
@@ -127,7 +127,7 @@ func (a *appender) noteCopied(s *segment, file vfs.File, from, to int64) (end in
 		if err := s.addToIndexes(h, last+1, interval); err != nil {
 			return end, a.status.fail("copying", err)
 		}
-		if err := a.noteCopiedBatch(s, file, h, &sc); err != nil {
+		if err := a.noteTransferredBatch(s, file, h, &sc); err != nil {
 			return end, a.status.fail("copying", err)
 		}
 		hasHole = hasHole || h.followsHole(last+1)
@@ -145,8 +145,8 @@ func (a *appender) noteCopied(s *segment, file vfs.File, from, to int64) (end in
 	return end, nil
 }
 
-// noteCopiedBatch adds one batch to the cache of the newest batches (tail), and to the producers' state.
-func (a *appender) noteCopiedBatch(s *segment, file vfs.File, h header, sc *scanner) error {
+// noteTransferredBatch adds one batch to the cache of the newest batches (tail), and to the producers' state.
+func (a *appender) noteTransferredBatch(s *segment, file vfs.File, h header, sc *scanner) error {
 	a.reader.tail.add(s, h)
 	if h.magic < 2 {
 		return nil

@@ -36,9 +36,9 @@ func TestCommonEnd(t *testing.T) {
 
 func noCommit() error { return nil }
 
-// Requests that began before a copy replaced the log use the copy where it matters: a verified
+// Requests that began before a future log replaced the log use the future log where it matters: a verified
 // transaction can be appended. What was read from the old log can still be read.
-func TestCopyReplacesLog(t *testing.T) {
+func TestFutureLogReplacesLog(t *testing.T) {
 	o := testOptions(vfstest.NewMem())
 	o.VerifyTransactions = func() bool { return true }
 	from := mustOpen(t, o)
@@ -50,10 +50,10 @@ func TestCopyReplacesLog(t *testing.T) {
 	must(t, from.Retention.AdvanceStartOffset(7))
 	o.Dir = "/logs/t-0.x-future"
 	to := mustOpen(t, o)
-	c, err := from.BeginCopy(to)
+	c, err := from.BeginTransfer(to)
 	must(t, err)
-	if err := c.Finish(noCommit); !errors.Is(err, ErrCopyIncomplete) {
-		t.Fatalf("an empty copy replaced the log: %v", err)
+	if err := c.Finish(noCommit); !errors.Is(err, ErrTransferIncomplete) {
+		t.Fatalf("an empty future log replaced the log: %v", err)
 	}
 	v := from.Producers.BeginVerification(9, 0, 0, time.Now())
 	if v == nil {
@@ -67,7 +67,7 @@ func TestCopyReplacesLog(t *testing.T) {
 	must(t, c.Finish(noCommit))
 	equalLines(t, readAll(t, to, 7, to.EndOffset()), readAll(t, from, 7, from.EndOffset()))
 	if epoch, _ := to.Metadata.LatestEpoch(); epoch != 4 || to.StartOffset() != 7 || to.HighWatermark() != 600 || to.SegmentCount() != from.SegmentCount() {
-		t.Errorf("the copy has epoch %d, start %d, high watermark %d and %d segments; want 4, 7, 600 and %d", epoch, to.StartOffset(), to.HighWatermark(), to.SegmentCount(), from.SegmentCount())
+		t.Errorf("the future log has epoch %d, start %d, high watermark %d and %d segments; want 4, 7, 600 and %d", epoch, to.StartOffset(), to.HighWatermark(), to.SegmentCount(), from.SegmentCount())
 	}
 	from.Producers.EndVerification(9, v, true)
 	b := record.NewBuilder().SetProducer(9, 0, 0).SetTransactional(true)
@@ -76,12 +76,12 @@ func TestCopyReplacesLog(t *testing.T) {
 	must(t, err)
 	appendTo(t, to, batch, 4)
 	if !to.Producers.HasOpenTransaction(9) {
-		t.Error("the copy does not know the transaction")
+		t.Error("the future log does not know the transaction")
 	}
 }
 
 // A log knows a producer for longer than it has its records.
-func TestCopyWithoutRecordsKeepsProducers(t *testing.T) {
+func TestTransferWithoutRecordsKeepsProducers(t *testing.T) {
 	o := testOptions(vfstest.NewMem())
 	from := mustOpen(t, o)
 	b := record.NewBuilder().SetProducer(9, 0, 0)
@@ -93,7 +93,7 @@ func TestCopyWithoutRecordsKeepsProducers(t *testing.T) {
 	must(t, from.Retention.AdvanceStartOffset(1))
 	o.Dir = "/logs/t-0.x-future"
 	to := mustOpen(t, o)
-	c, err := from.BeginCopy(to)
+	c, err := from.BeginTransfer(to)
 	must(t, err)
 	for done := false; !done; {
 		_, done, err = c.Next(5000)
@@ -103,11 +103,11 @@ func TestCopyWithoutRecordsKeepsProducers(t *testing.T) {
 	must(t, to.Close(t.Context()))
 	o.Clean, o.RecoveryPoint, o.StartOffset, o.HighWatermark = true, 1, 1, 1
 	if !mustOpen(t, o).Producers.Has(9) {
-		t.Error("the copy has forgotten the producer in a clean stop")
+		t.Error("the future log has forgotten the producer in a clean stop")
 	}
 }
 
-func TestCopyPausesCompaction(t *testing.T) {
+func TestTransferPausesCompaction(t *testing.T) {
 	o := testOptions(vfstest.NewMem())
 	l := mustOpen(t, o)
 	c, err := l.Compactor.Begin()
@@ -121,8 +121,8 @@ func TestCopyPausesCompaction(t *testing.T) {
 }
 
 // The two directories store their start offsets at different times. After a crash, the source may start earlier
-// than its copy.
-func TestCopyTakesStartOffsetBack(t *testing.T) {
+// than its future log.
+func TestTransferTakesStartOffsetBack(t *testing.T) {
 	o := testOptions(vfstest.NewMem())
 	from := mustOpen(t, o)
 	for i := range 10 {
@@ -131,8 +131,8 @@ func TestCopyTakesStartOffsetBack(t *testing.T) {
 	from.AdvanceHighWatermark(math.MaxInt64)
 	o.Dir = "/logs/t-0.x-future"
 	to := mustOpen(t, o)
-	copyAll := func() *Copy {
-		c, err := from.BeginCopy(to)
+	transferAll := func() *Transfer {
+		c, err := from.BeginTransfer(to)
 		must(t, err)
 		for done := false; !done; {
 			_, done, err = c.Next(5000)
@@ -140,18 +140,18 @@ func TestCopyTakesStartOffsetBack(t *testing.T) {
 		}
 		return c
 	}
-	copyAll().End()
+	transferAll().End()
 	must(t, to.Retention.AdvanceStartOffset(4))
-	must(t, copyAll().Finish(noCommit))
+	must(t, transferAll().Finish(noCommit))
 	if to.StartOffset() != 0 {
-		t.Fatalf("the copy starts at %d, want 0 like the log that it replaces", to.StartOffset())
+		t.Fatalf("the future log starts at %d, want 0 like the log that it replaces", to.StartOffset())
 	}
 	equalLines(t, readAll(t, to, 0, to.EndOffset()), readAll(t, from, 0, from.EndOffset()))
 }
 
-// The source is truncated while the copy is stopped. Its next epoch begins after a gap, so both logs have the
-// same epochs for the records that only the copy has.
-func TestCopyLosesWhatFellIntoAGap(t *testing.T) {
+// The source is truncated while the transfer is stopped. Its next epoch begins after a gap, so both logs have the
+// same epochs for the records that only the future log has.
+func TestFutureLogLosesWhatFellIntoAGap(t *testing.T) {
 	o := testOptions(vfstest.NewMem())
 	from := mustOpen(t, o)
 	for i := range int64(200) {
@@ -159,8 +159,8 @@ func TestCopyLosesWhatFellIntoAGap(t *testing.T) {
 	}
 	o.Dir = "/logs/t-0.x-future"
 	to := mustOpen(t, o)
-	copyAll := func() {
-		c, err := from.BeginCopy(to)
+	transferAll := func() {
+		c, err := from.BeginTransfer(to)
 		must(t, err)
 		defer c.End()
 		for done := false; !done; {
@@ -168,7 +168,7 @@ func TestCopyLosesWhatFellIntoAGap(t *testing.T) {
 			must(t, err)
 		}
 	}
-	copyAll()
+	transferAll()
 
 	must(t, from.TruncateTo(100))
 	b := record.NewBuilder().SetBaseOffset(190).SetLeaderEpoch(2)
@@ -177,6 +177,6 @@ func TestCopyLosesWhatFellIntoAGap(t *testing.T) {
 	must(t, err)
 	_, err = from.AppendAsFollower(batch, 2)
 	must(t, err)
-	copyAll()
+	transferAll()
 	equalLines(t, readAll(t, to, 0, 191), readAll(t, from, 0, 191))
 }

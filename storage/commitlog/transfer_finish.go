@@ -6,21 +6,21 @@ import (
 	"slices"
 )
 
-// This file has the last step of a move to another log directory: the target of a Copy takes the place of its source.
+// This file has the last step of a move to another log directory: the target of a Transfer takes the place of its source.
 
-// ErrCopyIncomplete means that the source has more than the target.
-var ErrCopyIncomplete = errors.New("the copy of the log is not complete")
+// ErrTransferIncomplete means that the source has more than the target.
+var ErrTransferIncomplete = errors.New("the copy of the log is not complete")
 
 // Finish gives the target everything that is not in its batches: offsets, leader epochs without
 // records, and what is known about producers. From then on the target replaces the source, which stays
-// readable. The error is ErrCopyIncomplete if the target lacks records.
+// readable. The error is ErrTransferIncomplete if the target lacks records.
 //
 // The caller makes sure that nobody appends to the source or truncates it, now or later.
 //
 // Finish writes nothing, so it never waits for a disk. The target's next Sync calls commitSwitch, which must record on disk that
 // the target is the log to load. Until then, a crash may bring back either log; see Flusher.takeOver.
-func (c *Copy) Finish(commitSwitch func() error) error {
-	source, target := c.source, c.target
+func (t *Transfer) Finish(commitSwitch func() error) error {
+	source, target := t.source, t.target
 	source.mu.Lock()
 	defer source.mu.Unlock()
 	target.mu.Lock()
@@ -28,8 +28,8 @@ func (c *Copy) Finish(commitSwitch func() error) error {
 	if err := errors.Join(source.status.checkOpen(), target.status.checkOpen()); err != nil {
 		return err
 	}
-	if !c.IsComplete() {
-		return fmt.Errorf("%s: %w", target.status.partition, ErrCopyIncomplete)
+	if !t.IsComplete() {
+		return fmt.Errorf("%s: %w", target.status.partition, ErrTransferIncomplete)
 	}
 	target.Producers.takeOver(&source.Producers)
 	target.Metadata.takeOver(&source.Metadata)
@@ -42,7 +42,7 @@ func (c *Copy) Finish(commitSwitch func() error) error {
 	target.offsets.lostBelow.Store(source.LostBelow())
 	target.Flusher.takeOver(&source.Flusher, commitSwitch)
 	target.Producers.updateFirstUnstable()
-	c.End()
+	t.End()
 	return nil
 }
 

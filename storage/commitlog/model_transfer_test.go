@@ -7,38 +7,38 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// TestModelCopied is TestModel while the log is copied to another directory, again and again. When a
-// copy is complete, it replaces the log. Kills, power losses and stops also hit the copy, and the next
-// Copy continues it.
-func TestModelCopied(t *testing.T) {
+// TestModelTransferred is TestModel while the log is transferred to another directory, again and again. When a
+// future log is complete, it replaces the log. Kills, power losses and stops also hit the future log, and the next
+// Transfer continues it.
+func TestModelTransferred(t *testing.T) {
 	eachSeed(t, 40, func(t *testing.T, seed uint64) {
 		m := newModel(t, seed)
-		m.beginCopies()
+		m.beginTransfers()
 		m.run(120)
 	})
 }
 
-func (m *model) beginCopies() {
-	m.ok(m.mem.MkdirAll(copyDir, 0o755))
+func (m *model) beginTransfers() {
+	m.ok(m.mem.MkdirAll(futureDir, 0o755))
 	m.ok(m.mem.SyncDir("/logs"))
-	m.copied = &modelCopy{model: m}
-	m.copied.open(false)
+	m.future = &modelTransfer{model: m}
+	m.future.open(false)
 }
 
-const copyDir = "/logs/t-0.copy-future"
+const futureDir = "/logs/t-0.copy-future"
 
-// modelCopy is a copy of a model's log.
-type modelCopy struct {
+// modelTransfer is a future log of a model's log.
+type modelTransfer struct {
 	*model
-	to   *Log
-	copy *Copy
+	to       *Log
+	transfer *Transfer
 
-	point, pointStart, pointHW int64 // the entries in the checkpoint files of the copy's directory
+	point, pointStart, pointHW int64 // the entries in the checkpoint files of the future log's directory
 }
 
-func (c *modelCopy) open(clean bool) {
+func (c *modelTransfer) open(clean bool) {
 	o := c.o
-	o.FS, o.Dir, o.Clean = c.mem, copyDir, clean
+	o.FS, o.Dir, o.Clean = c.mem, futureDir, clean
 	o.RecoveryPoint, o.StartOffset, o.HighWatermark = c.point, c.pointStart, c.pointHW
 	o.OnTruncate = func(protocol.TopicPartition) error {
 		c.point, c.pointStart = min(c.point, c.to.Flusher.RecoveryPoint()), c.savedStart(c.pointStart, c.to)
@@ -51,16 +51,16 @@ func (c *modelCopy) open(clean bool) {
 	c.point, c.pointStart = min(c.point, to.Flusher.RecoveryPoint()), min(c.pointStart, to.StartOffset())
 	// Before anything is appended to the log: in a single broker the leader epoch stays the same after
 	// a power loss.
-	c.copy, err = c.log.BeginCopy(to)
+	c.transfer, err = c.log.BeginTransfer(to)
 	c.ok(err)
 }
 
-// step copies some bytes. Sometimes it makes the copy durable, or finishes it.
-func (c *modelCopy) step() {
+// step copies some bytes. Sometimes it makes the future log durable, or finishes it.
+func (c *modelTransfer) step() {
 	if c.rng.IntN(2) == 0 {
 		return
 	}
-	_, done, err := c.copy.Next(int32(c.rng.IntN(400)))
+	_, done, err := c.transfer.Next(int32(c.rng.IntN(400)))
 	c.ok(err)
 	if c.rng.IntN(4) == 0 {
 		c.ok(c.to.Flusher.Sync(c.to.EndOffset()))
@@ -70,8 +70,8 @@ func (c *modelCopy) step() {
 		return
 	}
 	c.ok(c.to.Flusher.Sync(c.to.EndOffset()))
-	c.ok(c.copy.Finish(noCommit))
-	c.note("replace the log by its copy")
+	c.ok(c.transfer.Finish(noCommit))
+	c.note("replace the log by its future log")
 	c.ok(checkInvariants(c.to))
 	c.ok(c.log.Rename("/logs/t-0.old-delete"))
 	c.ok(c.to.Rename("/logs/t-0"))
@@ -79,7 +79,7 @@ func (c *modelCopy) step() {
 	c.ok(c.to.Flusher.Sync(c.to.EndOffset()))
 	c.log.Abandon()
 	c.ok(c.mem.RemoveAll("/logs/t-0.old-delete"))
-	c.ok(c.mem.MkdirAll(copyDir, 0o755))
+	c.ok(c.mem.MkdirAll(futureDir, 0o755))
 	c.ok(c.mem.SyncDir("/logs"))
 	c.log = c.to
 	c.log.Metadata.onTruncate = c.o.OnTruncate
@@ -89,8 +89,8 @@ func (c *modelCopy) step() {
 	c.open(false)
 }
 
-// leave closes the copy before the model's log is closed or killed.
-func (c *modelCopy) leave(clean bool) {
+// leave closes the future log before the model's log is closed or killed.
+func (c *modelTransfer) leave(clean bool) {
 	switch {
 	case c == nil:
 		return
@@ -102,8 +102,8 @@ func (c *modelCopy) leave(clean bool) {
 	}
 }
 
-// enter opens the copy again.
-func (c *modelCopy) enter(clean bool) {
+// enter opens the future log again.
+func (c *modelTransfer) enter(clean bool) {
 	if c != nil {
 		c.open(clean)
 	}
