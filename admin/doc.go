@@ -9,7 +9,6 @@
 // defines those of streams groups, storage those of damage, and election those of lost records. This package adds:
 //
 //   - A report is what a Gracchus broker returns as the value of a special setting in DescribeConfigs (package configreport).
-//   - A [diagnose.Gap] is something that could not be found out, with the reason. It is not a gap in the offsets of a log.
 //   - The author is the user who changes ACLs. A lock-out takes a needed right on the cluster from the author or the brokers.
 //   - A resource is open to everybody if it has no ACL, and allow.everyone.if.no.acl.found is true.
 //   - A letter is a dead letter. A resend sends letters back to their topics (package deadletters).

@@ -20,15 +20,15 @@ import (
 // need reports of Gracchus: whether unread offsets are only transaction markers, and what consumers have skipped already.
 
 type groupLossReader struct {
-	client   *kgo.Client
-	patience time.Duration // the timeout of each step
-	losses   diagnose.GroupLosses
-	gaps     []diagnose.Gap // what could not be found out
+	client       *kgo.Client
+	patience     time.Duration // the timeout of each step
+	losses       diagnose.GroupLosses
+	unknownFacts []diagnose.UnknownFact // what could not be found out
 }
 
-// GroupLosses returns the problems of a group that has lost records to retention or DeleteRecords. lag comes from [Lags]. The gaps
-// say what could not be found out, apart from the unknown offsets of lag, and from reports that the brokers do not have.
-func GroupLosses(ctx context.Context, client *kgo.Client, g Group, lag GroupLag) ([]diagnose.Problem, []diagnose.Gap) {
+// GroupLosses returns the problems of a group that has lost records to retention or DeleteRecords. lag comes from [Lags]. The second result
+// says what could not be found out, apart from the unknown offsets of lag, and from reports that the brokers do not have.
+func GroupLosses(ctx context.Context, client *kgo.Client, g Group, lag GroupLag) ([]diagnose.Problem, []diagnose.UnknownFact) {
 	if len(lag.Partitions) == 0 {
 		return nil, nil
 	}
@@ -40,13 +40,13 @@ func GroupLosses(ctx context.Context, client *kgo.Client, g Group, lag GroupLag)
 	r.findDeleted(ctx, groups, backlogs)
 	r.addBacklogs(backlogs)
 	r.addSkips(ctx, groups)
-	return r.losses.Problems(), slices.DeleteFunc(r.gaps, func(g diagnose.Gap) bool { return errors.Is(g.Err, ErrNoReports) })
+	return r.losses.Problems(), slices.DeleteFunc(r.unknownFacts, func(u diagnose.UnknownFact) bool { return errors.Is(u.Err, ErrNoReports) })
 }
 
-// addGap keeps only the first error for each fact.
-func (r *groupLossReader) addGap(what string, err error) {
-	if err != nil && !slices.ContainsFunc(r.gaps, func(g diagnose.Gap) bool { return g.What == what }) {
-		r.gaps = append(r.gaps, diagnose.Gap{What: what, Err: err})
+// addUnknown keeps only the first error for each fact.
+func (r *groupLossReader) addUnknown(what string, err error) {
+	if err != nil && !slices.ContainsFunc(r.unknownFacts, func(u diagnose.UnknownFact) bool { return u.What == what }) {
+		r.unknownFacts = append(r.unknownFacts, diagnose.UnknownFact{What: what, Err: err})
 	}
 }
 
@@ -109,7 +109,7 @@ func (r *groupLossReader) readOffsetsAgain(ctx context.Context, groups []Group) 
 	defer cancel()
 	byGroup := map[string]Offsets{}
 	for i, lag := range committedAt(ctx, r.client, groups, stableOffsets) {
-		r.addGap("offsets below the start of a log", firstNonNil([]error{lag.Err, lag.offsetErr}))
+		r.addUnknown("offsets below the start of a log", firstNonNil([]error{lag.Err, lag.offsetErr}))
 		offsets := Offsets{}
 		for _, p := range lag.Partitions {
 			if p.Committed >= 0 {
@@ -128,7 +128,7 @@ func (r *groupLossReader) addRetention(ctx context.Context, backlogs []diagnose.
 		lagging.Add(b.Topic, b.Partition)
 	}
 	facts := readRetention(ctx, r.client, lagging, r.patience)
-	addGap := func(what string, err error) { r.addGap(what+" that some groups have yet to read", err) }
+	addUnknown := func(what string, err error) { r.addUnknown(what+" that some groups have yet to read", err) }
 	near := map[string]bool{} // by topic
 	for i := range backlogs {
 		b := &backlogs[i]
@@ -138,10 +138,10 @@ func (r *groupLossReader) addRetention(ctx context.Context, backlogs []diagnose.
 			continue
 		}
 		if topic.limitsErr != nil {
-			r.addGap("the retention of topics in which groups have a lag", topic.limitsErr)
+			r.addUnknown("the retention of topics in which groups have a lag", topic.limitsErr)
 			continue
 		}
-		b.Retention = topic.of(b.Partition, max(b.Offset, b.LogStart), b.End, addGap)
+		b.Retention = topic.of(b.Partition, max(b.Offset, b.LogStart), b.End, addUnknown)
 		if b.IsNearRetention() {
 			near[b.Topic] = true
 		}
@@ -183,9 +183,9 @@ func (r *groupLossReader) addSkips(ctx context.Context, groups []Group) {
 	const what = "the deleted records that consumers have skipped"
 	coordinators := slices.Compact(slices.Sorted(maps.Values(coordinatorOf)))
 	for _, reported := range Reports[report.SkipList](ctx, r.client, coordinators, query) {
-		r.addGap(what, reported.Err)
+		r.addUnknown(what, reported.Err)
 		if n := reported.Report.Omitted; n > 0 {
-			r.addGap(what, fmt.Errorf("broker %d leaves out %d more cases, which its metrics have", reported.Broker, n))
+			r.addUnknown(what, fmt.Errorf("broker %d leaves out %d more cases, which its metrics have", reported.Broker, n))
 		}
 		for _, skip := range reported.Report.Skips {
 			if coordinator, isAsked := coordinatorOf[skip.Group]; isAsked && coordinator == reported.Broker {

@@ -15,9 +15,9 @@ import (
 
 // OffsetFindings is what [CheckGroupOffsets] has found.
 type OffsetFindings struct {
-	BeyondEnd []diagnose.Position // the offsets that are beyond the end of their log
-	Losses    []diagnose.Problem  // of the groups that retention has overtaken, or is about to
-	Gaps      []diagnose.Gap      // what was not checked
+	BeyondEnd    []diagnose.Position    // the offsets that are beyond the end of their log
+	Losses       []diagnose.Problem     // of the groups that retention has overtaken, or is about to
+	UnknownFacts []diagnose.UnknownFact // what was not checked
 }
 
 var errNoLeader = errors.New("some of their partitions have no leader that responds")
@@ -32,11 +32,11 @@ func CheckGroupOffsets(ctx context.Context, q TopicQuery, groups []Group) (f Off
 		limited, cancel := context.WithTimeout(ctx, q.patience())
 		lags, err := LagsAt(limited, q.Client, some, metadata)
 		cancel()
-		r.addGap(what, err)
+		r.addUnknown(what, err)
 		for i, lag := range lags {
-			r.addGap(what, lag.Err)
+			r.addUnknown(what, lag.Err)
 			if !lag.complete {
-				r.addGap(what, errNoLeader)
+				r.addUnknown(what, errNoLeader)
 			}
 			slices.SortFunc(lag.Partitions, PartitionLag.Compare)
 			for _, p := range lag.Partitions {
@@ -52,7 +52,7 @@ func CheckGroupOffsets(ctx context.Context, q TopicQuery, groups []Group) (f Off
 	}
 	r.addSkips(ctx, groups)
 	f.Losses = r.losses.Problems()
-	f.Gaps = r.gaps
+	f.UnknownFacts = r.unknownFacts
 	return f
 }
 

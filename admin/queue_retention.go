@@ -11,7 +11,7 @@ import (
 )
 
 // AddRetention finds out how close the unfinished records of queues are to being deleted, and sets the field Retention of each
-// partition with a lag. It records in Queue.Gaps what it could not find out. patience is the timeout of each of its two steps.
+// partition with a lag. It records in Queue.UnknownFacts what it could not find out. patience is the timeout of each of its two steps.
 func AddRetention(ctx context.Context, client *kgo.Client, queues []diagnose.Queue, patience time.Duration) {
 	lagging := kadm.TopicsSet{}
 	for _, q := range queues {
@@ -22,14 +22,14 @@ func AddRetention(ctx context.Context, client *kgo.Client, queues []diagnose.Que
 		}
 	}
 	facts := readRetention(ctx, client, lagging, patience)
-	var gaps queueGaps
+	var unknownFacts queueUnknowns
 	for i := range queues {
 		q := &queues[i]
-		addGap := func(what string, err error) { gaps.addGap(q, what, err) }
+		addUnknown := func(what string, err error) { unknownFacts.addUnknown(q, what, err) }
 		for j := range q.Partitions {
 			if p := &q.Partitions[j]; p.Lag > 0 {
 				firstUnread := max(p.StartOffset, p.LogStartOffset) // the queue's start, unless that is deleted already
-				p.Retention = facts[p.Topic].of(p.Partition, firstUnread, p.EndOffset, addGap)
+				p.Retention = facts[p.Topic].of(p.Partition, firstUnread, p.EndOffset, addUnknown)
 			}
 		}
 	}

@@ -21,7 +21,7 @@ import (
 // This file reads the state of queues.
 
 // Queues returns the state of share groups that [DescribeGroups] has described, in the same order. patience is the timeout of
-// each stage of requests. Values that could not be read are marked as unknown, and Queue.Gaps says why.
+// each stage of requests. Values that could not be read are marked as unknown, and Queue.UnknownFacts says why.
 func Queues(ctx context.Context, client *kgo.Client, groups []Group, patience time.Duration) []diagnose.Queue {
 	if len(groups) == 0 {
 		return nil
@@ -85,25 +85,25 @@ func (g Group) subscribedTopics() map[string]bool {
 	return topics
 }
 
-// queueReader fills in queues. Steps that run at the same time write different fields, except for Gaps, which has a lock.
+// queueReader fills in queues. Steps that run at the same time write different fields, except for UnknownFacts, which has a lock.
 type queueReader struct {
 	client *kgo.Client
 	admin  *kadm.Client
 	queues map[string]*diagnose.Queue
-	queueGaps
+	queueUnknowns
 }
 
-// queueGaps is the lock under which concurrent steps add to Queue.Gaps.
-type queueGaps struct {
-	mu sync.Mutex // guards the Gaps of all queues
+// queueUnknowns is the lock under which concurrent steps add to Queue.UnknownFacts.
+type queueUnknowns struct {
+	mu sync.Mutex // guards the UnknownFacts of all queues
 }
 
-// addGap keeps only the first error for each fact of a queue. what names the fact.
-func (r *queueGaps) addGap(q *diagnose.Queue, what string, err error) {
+// addUnknown keeps only the first error for each fact of a queue. what names the fact.
+func (r *queueUnknowns) addUnknown(q *diagnose.Queue, what string, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !slices.ContainsFunc(q.Gaps, func(g diagnose.Gap) bool { return g.What == what }) {
-		q.Gaps = append(q.Gaps, diagnose.Gap{What: what, Err: err})
+	if !slices.ContainsFunc(q.UnknownFacts, func(u diagnose.UnknownFact) bool { return u.What == what }) {
+		q.UnknownFacts = append(q.UnknownFacts, diagnose.UnknownFact{What: what, Err: err})
 	}
 }
 
@@ -132,7 +132,7 @@ func (r *queueReader) readOffsets(ctx context.Context) {
 			if o.Err != nil {
 				p.StartOffset = diagnose.Unknown
 				p.Lag = diagnose.Unknown
-				r.addGap(q, "the lag of some partitions", o.Err)
+				r.addUnknown(q, "the lag of some partitions", o.Err)
 			}
 			q.Partitions = append(q.Partitions, p)
 		}
@@ -148,7 +148,7 @@ func (r *queueReader) readTopics(ctx context.Context) {
 	resp, err := Metadata(ctx, r.client, names...)
 	if err != nil {
 		for _, q := range r.queues {
-			r.addGap(q, "the leaders of the partitions", err)
+			r.addUnknown(q, "the leaders of the partitions", err)
 		}
 		return
 	}
@@ -206,7 +206,7 @@ func (r *queueReader) countDead(ctx context.Context) {
 			count.Err = explain.For(count.Err, "", "topic %s", q.DeadLetterTopic)
 		}
 		if count.Err != nil {
-			r.addGap(q, "the number of dead letters", count.Err)
+			r.addUnknown(q, "the number of dead letters", count.Err)
 		} else {
 			q.Dead = count.Letters
 		}

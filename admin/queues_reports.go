@@ -22,7 +22,7 @@ func (r *queueReader) readReports(ctx context.Context) {
 		for i := range q.Partitions {
 			leader := q.Partitions[i].Leader
 			if leader < 0 {
-				r.addGap(q, what, kerr.LeaderNotAvailable)
+				r.addUnknown(q, what, kerr.LeaderNotAvailable)
 				continue
 			}
 			names := led[leader]
@@ -46,7 +46,7 @@ func (r *queueReader) readReports(ctx context.Context) {
 			case errors.Is(got.Err, configreport.ErrMissing):
 				got.Err = errNoReport
 			}
-			r.addGap(r.queues[name], what, fmt.Errorf("broker %d: %w", leader, got.Err))
+			r.addUnknown(r.queues[name], what, fmt.Errorf("broker %d: %w", leader, got.Err))
 		}
 	}
 }

@@ -36,9 +36,9 @@ func (r *queueReader) readSettingsAt(ctx context.Context, coordinator int32, nam
 		resource, found := described[name]
 		switch {
 		case !found:
-			r.addGap(q, "the settings", whyUndescribed(err))
+			r.addUnknown(q, "the settings", whyUndescribed(err))
 		case resource.ErrorCode != 0:
-			r.addGap(q, "the settings", kerr.ErrorForCode(resource.ErrorCode))
+			r.addUnknown(q, "the settings", kerr.ErrorForCode(resource.ErrorCode))
 		default:
 			q.Settings = valuesOf(resource)
 			maps.DeleteFunc(q.Settings, func(name, _ string) bool { return !groupconfig.AppliesTo(ShareGroup, name) })
@@ -59,7 +59,7 @@ func (r *queueReader) readOlderBrokers(ctx context.Context) {
 		return
 	}
 	// Ask support.Broker, which knows the newer settings, for all settings. The error is ignored: if the user is not allowed to
-	// see the settings, readSettings has already recorded that gap.
+	// see the settings, readSettings has already recorded that.
 	described, _ := configreport.Describe(ctx, support.Broker.Request, kmsg.ConfigResourceTypeGroupConfig,
 		slices.Collect(maps.Keys(r.queues)), nil)
 	for name, q := range r.queues {

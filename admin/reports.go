@@ -69,33 +69,33 @@ type Findings struct {
 	// Scrubbed has the log directories of each broker that looks for damage.
 	Scrubbed map[int32][]replicastatus.Directory
 
-	Restore   []diagnose.Problem    // topics that wait for the operator after a restore from a backup
-	Failover  diagnose.Failover     // broken links between brokers, and brokers that were evicted as unreachable
-	Logins    diagnose.FailedLogins // brokers that cannot authenticate to each other
-	Lag       []diagnose.Problem    // groups whose lag grows
-	Throttles []diagnose.Problem    // replication throttles that finished reassignments have left
-	LagKnown  bool                  // every broker has checked the lag of all groups that the user may describe
-	Disks     []diagnose.Disk       // the disks of the brokers that are not in Own
-	Dirs      int                   // the number of log directories that were checked
-	Strangers []int32               // the brokers at whose address a different broker responds
-	Gaps      []diagnose.Gap        // what was not checked
+	Restore      []diagnose.Problem     // topics that wait for the operator after a restore from a backup
+	Failover     diagnose.Failover      // broken links between brokers, and brokers that were evicted as unreachable
+	Logins       diagnose.FailedLogins  // brokers that cannot authenticate to each other
+	Lag          []diagnose.Problem     // groups whose lag grows
+	Throttles    []diagnose.Problem     // replication throttles that finished reassignments have left
+	LagKnown     bool                   // every broker has checked the lag of all groups that the user may describe
+	Disks        []diagnose.Disk        // the disks of the brokers that are not in Own
+	Dirs         int                    // the number of log directories that were checked
+	Strangers    []int32                // the brokers at whose address a different broker responds
+	UnknownFacts []diagnose.UnknownFact // what was not checked
 }
 
-// The texts of gaps. The brokers' names are appended, as in "the lag of the groups on broker 2".
+// The texts of unknown facts. The brokers' names are appended, as in "the lag of the groups on broker 2".
 const (
 	// ReportSubjects lists everything that a report covers. It is for a broker that does not respond.
 	ReportSubjects = "the disks, ZooKeeper, certificates, open files and growing lag on"
-	// gapWithoutReports is for a broker that responds, but has no reports. Kafka's own requests still show full and failed disks.
-	gapWithoutReports = "ZooKeeper, slow or damaged disks, certificates, open files and growing lag on"
-	// gapWithoutClusterRight is for a user who may not describe the cluster. The report then has only the lag.
-	gapWithoutClusterRight = "ZooKeeper, slow or damaged disks, certificates and open files of"
+	// unknownWithoutReports is for a broker that responds, but has no reports. Kafka's own requests still show full and failed disks.
+	unknownWithoutReports = "ZooKeeper, slow or damaged disks, certificates, open files and growing lag on"
+	// unknownWithoutClusterRight is for a user who may not describe the cluster. The report then has only the lag.
+	unknownWithoutClusterRight = "ZooKeeper, slow or damaged disks, certificates and open files of"
 )
 
 // BrokerFindings asks brokers what is wrong. For a broker that gives no report, such as one of Kafka, it finds out what it can
 // with Kafka's own requests.
 func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Findings {
 	f := Findings{Own: map[int32][]diagnose.Problem{}, Scrubbed: map[int32][]replicastatus.Directory{}, LagKnown: len(brokers) > 0}
-	var gaps brokerGaps
+	var unknownFacts brokerUnknowns
 	var growing []diagnose.Group
 	var withoutOwnFindings []int32 // the brokers that respond, but get no entry in f.Own
 	for _, r := range Reports[report.Findings](ctx, client, brokers, report.Query{Kind: report.Problems}) {
@@ -103,12 +103,12 @@ func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Fi
 		case errors.Is(r.Err, ErrOtherBroker):
 			f.Strangers = append(f.Strangers, r.Broker)
 		case errors.Is(r.Err, ErrNoReports):
-			gaps.add(gapWithoutReports, r.Broker, r.Err)
+			unknownFacts.add(unknownWithoutReports, r.Broker, r.Err)
 			withoutOwnFindings = append(withoutOwnFindings, r.Broker)
 		case r.Err != nil:
-			gaps.add(ReportSubjects, r.Broker, r.Err)
+			unknownFacts.add(ReportSubjects, r.Broker, r.Err)
 		case r.Report.Hidden:
-			gaps.add(gapWithoutClusterRight, r.Broker, errHidden)
+			unknownFacts.add(unknownWithoutClusterRight, r.Broker, errHidden)
 			withoutOwnFindings = append(withoutOwnFindings, r.Broker)
 		default:
 			f.Dirs += r.Report.Dirs
@@ -116,7 +116,7 @@ func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Fi
 			if len(r.Report.Scrubbed) > 0 {
 				f.Scrubbed[r.Broker] = r.Report.Scrubbed
 			} else {
-				gaps.add("damaged files on", r.Broker, ErrNoReports)
+				unknownFacts.add("damaged files on", r.Broker, ErrNoReports)
 			}
 			f.Failover.Add(r.Report.Failover)
 			f.Logins = append(f.Logins, r.Report.Logins...)
@@ -125,10 +125,10 @@ func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Fi
 			}
 		}
 		if r.Report.Unwatched { // the broker keeps no history of lag, so it cannot tell whether lag grows
-			gaps.add("the lag of the groups on", r.Broker, ErrNoHistory)
+			unknownFacts.add("the lag of the groups on", r.Broker, ErrNoHistory)
 		}
 		if r.Report.HiddenGroups {
-			gaps.add("the lag of some groups on", r.Broker, ErrHiddenTopic)
+			unknownFacts.add("the lag of some groups on", r.Broker, ErrHiddenTopic)
 		}
 		if r.Err != nil || r.Report.Unwatched || r.Report.HiddenGroups {
 			f.LagKnown = false
@@ -136,9 +136,9 @@ func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Fi
 		growing = append(growing, r.Report.Growing...)
 	}
 	f.Lag = lagProblems(growing)
-	f.readDisks(ctx, client, withoutOwnFindings, &gaps)
+	f.readDisks(ctx, client, withoutOwnFindings, &unknownFacts)
 	f.Dirs += len(f.Disks)
-	f.Gaps = gaps.list()
+	f.UnknownFacts = unknownFacts.list()
 	if len(f.Own) == 0 { // no broker has sent a full report, so f.Restore is still unknown
 		f.readRestore(ctx, client, withoutOwnFindings)
 	}
@@ -174,7 +174,7 @@ func lagProblems(groups []diagnose.Group) []diagnose.Problem {
 }
 
 // readDisks reads the log directories of brokers that have not checked their own, with Kafka's DescribeLogDirs.
-func (f *Findings) readDisks(ctx context.Context, client *kgo.Client, brokers []int32, gaps *brokerGaps) {
+func (f *Findings) readDisks(ctx context.Context, client *kgo.Client, brokers []int32, unknownFacts *brokerUnknowns) {
 	dirs, errs := AskAll(brokers, func(id int32) ([]kmsg.DescribeLogDirsResponseDir, error) {
 		req := kmsg.NewPtrDescribeLogDirsRequest()
 		req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // no topic, only the directories
@@ -186,7 +186,7 @@ func (f *Findings) readDisks(ctx context.Context, client *kgo.Client, brokers []
 	})
 	for i, id := range brokers {
 		if errs[i] != nil {
-			gaps.add("log directories of", id, errs[i])
+			unknownFacts.add("log directories of", id, errs[i])
 			continue
 		}
 		for _, d := range dirs[i] {
@@ -210,7 +210,7 @@ func (f *Findings) readThrottles(ctx context.Context, client *kgo.Client, broker
 	throttles, err := idleThrottles(ctx, client, brokers)
 	f.Throttles = diagnose.LeftThrottles(throttles)
 	if err != nil {
-		f.Gaps = append(f.Gaps, diagnose.Gap{What: "throttles that moves have left", Err: err})
+		f.UnknownFacts = append(f.UnknownFacts, diagnose.UnknownFact{What: "throttles that moves have left", Err: err})
 	}
 }
 
@@ -228,30 +228,31 @@ func (f *Findings) readRestore(ctx context.Context, client *kgo.Client, brokers 
 		}
 	}
 	if failure != nil {
-		f.Gaps = append(f.Gaps, diagnose.Gap{What: "topics that wait for a decision after a restore", Err: failure})
+		f.UnknownFacts = append(f.UnknownFacts, diagnose.UnknownFact{What: "topics that wait for a decision after a restore", Err: failure})
 	}
 }
 
-// brokerGaps collects what is unknown. Brokers with the same cause share a gap.
-type brokerGaps []brokerGap
+// brokerUnknowns collects what is unknown. Brokers with the same cause share an entry.
+type brokerUnknowns []brokerUnknown
 
-type brokerGap struct {
-	diagnose.Gap
+type brokerUnknown struct {
+	diagnose.UnknownFact
 	brokers []int32
 }
 
-func (all *brokerGaps) add(what string, broker int32, err error) {
-	i := slices.IndexFunc(*all, func(g brokerGap) bool { return g.What == what && g.Err.Error() == err.Error() })
+func (all *brokerUnknowns) add(what string, broker int32, err error) {
+	i := slices.IndexFunc(*all, func(u brokerUnknown) bool { return u.What == what && u.Err.Error() == err.Error() })
 	if i < 0 {
 		i = len(*all)
-		*all = append(*all, brokerGap{Gap: diagnose.Gap{What: what, Err: err}})
+		*all = append(*all, brokerUnknown{UnknownFact: diagnose.UnknownFact{What: what, Err: err}})
 	}
 	(*all)[i].brokers = append((*all)[i].brokers, broker)
 }
 
-func (all *brokerGaps) list() (gaps []diagnose.Gap) {
-	for _, g := range *all {
-		gaps = append(gaps, diagnose.Gap{What: fmt.Sprintf("%s %s", g.What, diagnose.BrokerNames(g.brokers)), Err: g.Err})
+func (all *brokerUnknowns) list() (unknownFacts []diagnose.UnknownFact) {
+	for _, u := range *all {
+		what := fmt.Sprintf("%s %s", u.What, diagnose.BrokerNames(u.brokers))
+		unknownFacts = append(unknownFacts, diagnose.UnknownFact{What: what, Err: u.Err})
 	}
-	return gaps
+	return unknownFacts
 }

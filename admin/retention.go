@@ -61,10 +61,10 @@ func readRetention(ctx context.Context, client *kgo.Client, partitions kadm.Topi
 }
 
 // of returns the retention of the unread offsets of a partition, from firstUnread to end. It is nil if the topic's settings are
-// unknown. The function addGap gets each fact that is missing.
-func (t *topicRetention) of(partition int32, firstUnread, end int64, addGap func(what string, err error)) *diagnose.RetentionRisk {
+// unknown. The function addUnknown gets each fact that is missing.
+func (t *topicRetention) of(partition int32, firstUnread, end int64, addUnknown func(what string, err error)) *diagnose.RetentionRisk {
 	if t.limitsErr != nil {
-		addGap("the retention", t.limitsErr)
+		addUnknown("the retention", t.limitsErr)
 		return nil
 	}
 	r := t.limits
@@ -75,13 +75,13 @@ func (t *topicRetention) of(partition int32, firstUnread, end int64, addGap func
 		}
 		r.Old = max(end-firstUnread, 0)
 	} else if r.Time >= 0 {
-		addGap("the age of the records", whyUndescribed(t.ageErr))
+		addUnknown("the age of the records", whyUndescribed(t.ageErr))
 	}
 	if t.sizeErr != nil {
-		addGap("the size of the records", t.sizeErr)
+		addUnknown("the size of the records", t.sizeErr)
 	}
 	if t.remoteErr != nil {
-		addGap("the size of the remote records", t.remoteErr)
+		addUnknown("the size of the remote records", t.remoteErr)
 	}
 	return &r
 }

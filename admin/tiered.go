@@ -194,10 +194,10 @@ func readTierOffsets(ctx context.Context, leader kmsg.Requestor, led map[string]
 
 var errTiersLoading = errors.New("the leader is still loading the list of remote segments")
 
-// TierGaps lists the partitions that have no complete report on their remote segments. Partitions with the same error share one
-// Gap.
-func TierGaps(topics []diagnose.TieredTopic) []diagnose.Gap {
-	var gaps []diagnose.Gap
+// UnknownTiers lists the partitions that have no complete report on their remote segments. Partitions with the same error share one
+// entry.
+func UnknownTiers(topics []diagnose.TieredTopic) []diagnose.UnknownFact {
+	var unknownFacts []diagnose.UnknownFact
 	names := map[string][]string{} // the names of the partitions, by the text of their error
 	for _, t := range topics {
 		for _, p := range t.Partitions {
@@ -212,14 +212,14 @@ func TierGaps(topics []diagnose.TieredTopic) []diagnose.Gap {
 				continue
 			}
 			if names[err.Error()] == nil {
-				gaps = append(gaps, diagnose.Gap{Err: err})
+				unknownFacts = append(unknownFacts, diagnose.UnknownFact{Err: err})
 			}
 			names[err.Error()] = append(names[err.Error()], fmt.Sprintf("%s-%d", t.Name, p.ID()))
 		}
 	}
 	const maxNamed = 3
-	for i, g := range gaps {
-		gaps[i].What = "the remote segments of " + text.List(names[g.Err.Error()], maxNamed)
+	for i, u := range unknownFacts {
+		unknownFacts[i].What = "the remote segments of " + text.List(names[u.Err.Error()], maxNamed)
 	}
-	return gaps
+	return unknownFacts
 }

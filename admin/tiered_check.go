@@ -19,9 +19,9 @@ import (
 
 // TierFindings has the state of tiered storage in a cluster.
 type TierFindings struct {
-	Topics   []diagnose.TieredTopic
-	Problems []diagnose.Problem
-	Gaps     []diagnose.Gap // what was not checked
+	Topics       []diagnose.TieredTopic
+	Problems     []diagnose.Problem
+	UnknownFacts []diagnose.UnknownFact // what was not checked
 }
 
 // CheckTiering checks the tiered topics, their metadata topic (__remote_log_metadata), and the remote store (bucket) that each
@@ -43,27 +43,27 @@ func CheckTiering(ctx context.Context, q TopicQuery) TierFindings {
 	if len(topics) == 0 && !hasMetadata && !hasStore {
 		return TierFindings{}
 	}
-	f := TierFindings{Topics: topics, Problems: diagnose.TieredTopics(topics, time.Now()), Gaps: TierGaps(topics)}
-	f.gap("some topics that may be tiered", err)
+	f := TierFindings{Topics: topics, Problems: diagnose.TieredTopics(topics, time.Now()), UnknownFacts: UnknownTiers(topics)}
+	f.addUnknown("some topics that may be tiered", err)
 	ctx, cancel := context.WithTimeout(ctx, q.patience())
 	defer cancel()
 	switch {
 	case len(topics) == 0: // the metadata topic matters only for tiered topics
 	case !hasMetadata:
-		f.gap("topic "+remoteconfig.MetadataTopicName, errors.New("it does not exist yet, or this user may not see it"))
+		f.addUnknown("topic "+remoteconfig.MetadataTopicName, errors.New("it does not exist yet, or this user may not see it"))
 	default:
 		retentionErr := f.checkMetadataRetention(ctx, q)
-		f.gap("the retention of topic "+remoteconfig.MetadataTopicName, retentionErr)
+		f.addUnknown("the retention of topic "+remoteconfig.MetadataTopicName, retentionErr)
 		f.checkMetadataReplicas(ctx, q)
 	}
 	f.checkBrokers(ctx, q.Client, reports)
 	return f
 }
 
-// gap records that something could not be checked. It does nothing if err is nil.
-func (f *TierFindings) gap(what string, err error) {
+// addUnknown records that something could not be checked. It does nothing if err is nil.
+func (f *TierFindings) addUnknown(what string, err error) {
 	if err != nil {
-		f.Gaps = append(f.Gaps, diagnose.Gap{What: what, Err: err})
+		f.UnknownFacts = append(f.UnknownFacts, diagnose.UnknownFact{What: what, Err: err})
 	}
 }
 
@@ -114,7 +114,7 @@ func replicationFactors(metadata *kmsg.MetadataResponse, adding map[topicPartiti
 func (f *TierFindings) checkBrokers(ctx context.Context, client *kgo.Client, reports []Reported[report.Findings]) {
 	const what = "the remote store of"
 	var brokers []diagnose.TierBroker
-	var gaps brokerGaps
+	var unknownFacts brokerUnknowns
 	for _, r := range reports {
 		b := diagnose.TierBroker{ID: r.Broker, On: r.Report.Store != nil, Store: r.Report.Store}
 		err := r.Err
@@ -124,16 +124,16 @@ func (f *TierFindings) checkBrokers(ctx context.Context, client *kgo.Client, rep
 			b.On, err = configreport.IsOn(ctx, client.Broker(int(b.ID)).Request, b.ID, remoteconfig.BrokerEnable)
 		}
 		if err != nil {
-			gaps.add(what, b.ID, err)
+			unknownFacts.add(what, b.ID, err)
 			continue
 		}
 		if b.On && b.Store == nil { // only the setting is known, and not the store
-			gaps.add(what, b.ID, ErrNoReports)
+			unknownFacts.add(what, b.ID, ErrNoReports)
 		}
 		brokers = append(brokers, b)
 	}
 	f.Problems = append(f.Problems, diagnose.TierBrokers(brokers, f.Topics)...)
-	f.Gaps = append(f.Gaps, gaps.list()...)
+	f.UnknownFacts = append(f.UnknownFacts, unknownFacts.list()...)
 }
 
 // BrokersWithoutTiering returns those of the brokers that say within a few seconds that they have no tiered storage. The

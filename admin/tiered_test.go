@@ -31,8 +31,8 @@ func TestTieredPartitionWithoutReport(t *testing.T) {
 		if got := fmt.Sprintf("%s %d %d %d", p.State, p.LocalStart, p.Copied, p.RemoteBytes); got != want {
 			t.Errorf("version %d: got %s, want %s", version, got, want)
 		}
-		if gaps := TierGaps([]diagnose.TieredTopic{{Name: "events", Partitions: []diagnose.TieredPartition{p}}}); len(gaps) != 1 {
-			t.Errorf("version %d: gaps %v, want one", version, gaps)
+		if unknownFacts := UnknownTiers([]diagnose.TieredTopic{{Name: "events", Partitions: []diagnose.TieredPartition{p}}}); len(unknownFacts) != 1 {
+			t.Errorf("version %d: unknown facts %v, want one", version, unknownFacts)
 		}
 	}
 }

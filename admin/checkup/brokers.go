@@ -77,7 +77,7 @@ func (e *examination) checkReports(ctx context.Context) (o outcome) {
 	e.reports = f
 	e.lostZooKeeper = slices.ContainsFunc(o.problems, diagnose.Problem.IsLostZooKeeper)
 
-	o.gaps = f.Gaps
+	o.unknownFacts = f.UnknownFacts
 	unreached := e.unreached()
 	if len(unreached) > 0 {
 		o.skip(admin.ReportSubjects+" "+diagnose.BrokerNames(unreached), errUnreached)

@@ -4,8 +4,8 @@
 // relay and tiering define the words of mirrors, queues, relay topics and tiered topics.
 //
 // An examination is one run of all checks, and keeps what they find for later checks. Each check returns an outcome: add
-// records problems, say records a sentence about what is fine, and skip records a gap, which is something that could not be
-// checked because of an error. skip does nothing for a nil error.
+// records problems, say records a sentence about what is fine, and skip records what could not be checked
+// because of an error. skip does nothing for a nil error.
 package checkup
 
 import (
@@ -38,8 +38,8 @@ type Cluster struct {
 
 // Result is what the checks have found.
 type Result struct {
-	Good []string       // a sentence for each thing that was found to be in order
-	Gaps []diagnose.Gap // what could not be checked, and why
+	Good         []string               // a sentence for each thing that was found to be in order
+	UnknownFacts []diagnose.UnknownFact // what could not be checked, and why
 	// Evictions describes the recent evictions (package failover) that have ended.
 	Evictions []string
 	Groups    int // the number of groups that the user may see
@@ -48,7 +48,7 @@ type Result struct {
 	reports  admin.Findings // what the brokers themselves report to be wrong
 }
 
-// Run runs all checks. A check that fails, or that the end of ctx interrupts, leaves a gap in the result.
+// Run runs all checks. A check that fails, or that the end of ctx interrupts, adds an unknown fact to the result.
 func Run(ctx context.Context, c Cluster) *Result {
 	e := &examination{Cluster: c, listing: make(chan struct{}, 1)}
 	if e.Visit == nil {
@@ -60,7 +60,7 @@ func Run(ctx context.Context, c Cluster) *Result {
 		outcomes, _ := admin.AskAll(stage, func(one check) (outcome, error) { return one.runOn(ctx, e), nil })
 		for _, o := range outcomes {
 			r.Good = append(r.Good, o.good...)
-			r.Gaps = append(r.Gaps, o.gaps...)
+			r.UnknownFacts = append(r.UnknownFacts, o.unknownFacts...)
 			r.problems = append(r.problems, o.problems...)
 		}
 	}
@@ -97,9 +97,9 @@ func withoutKinds(problems, known []diagnose.Problem) []diagnose.Problem {
 }
 
 type outcome struct {
-	good     []string
-	gaps     []diagnose.Gap
-	problems []diagnose.Problem
+	good         []string
+	unknownFacts []diagnose.UnknownFact
+	problems     []diagnose.Problem
 }
 
 func (o *outcome) add(problems []diagnose.Problem) { o.problems = append(o.problems, problems...) }
@@ -110,6 +110,6 @@ func (o *outcome) say(format string, args ...any) {
 
 func (o *outcome) skip(what string, err error) {
 	if err != nil {
-		o.gaps = append(o.gaps, diagnose.Gap{What: what, Err: err})
+		o.unknownFacts = append(o.unknownFacts, diagnose.UnknownFact{What: what, Err: err})
 	}
 }

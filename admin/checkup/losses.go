@@ -24,7 +24,7 @@ func (e *examination) checkGroupOffsets(ctx context.Context) (o outcome) {
 	groups, _ := admin.SplitGroups(listed)
 	slices.SortFunc(groups, func(a, b admin.Group) int { return strings.Compare(a.Name, b.Name) })
 	found := admin.CheckGroupOffsets(ctx, e.topicQuery(), groups)
-	o.gaps = found.Gaps
+	o.unknownFacts = found.UnknownFacts
 	o.add(found.Losses)
 	e.addPositions(ctx, &o, found.BeyondEnd)
 	return o

@@ -82,7 +82,7 @@ func (e *examination) checkTransactions(ctx context.Context) (o outcome) {
 	o.skip("some open transactions", found.Err)
 	o.skip("the open transactions of some partitions", found.LeaderErr) // their leaders are missing or do not respond
 	o.add(diagnose.Transactions(time.Now(), found.List))
-	if len(found.List) > 0 && len(o.gaps) == 0 && len(o.problems) == 0 {
+	if len(found.List) > 0 && len(o.unknownFacts) == 0 && len(o.problems) == 0 {
 		o.say("%s open, for less than %v.", text.CountAs(len(found.List), "transaction is", "transactions are"), diagnose.LongTransaction)
 	}
 	return o

@@ -23,15 +23,15 @@ func (e *examination) checkQueues(ctx context.Context) (o outcome) {
 	admin.AddRetention(ctx, e.Client, queues, e.Patience)
 	admin.AddLetterSafety(ctx, e.Client, queues, e.Patience)
 	o.add(diagnose.Queues(queues))
-	gapsBefore := len(o.gaps)
+	unknownBefore := len(o.unknownFacts)
 	e.addPositions(ctx, &o, admin.QueuesBeyondEnd(queues))
 	for _, q := range queues {
 		o.skip("the partitions of queue "+q.Name, q.Err)
-		for _, gap := range q.Gaps {
-			o.skip(gap.What+" of queue "+q.Name, gap.Err)
+		for _, fact := range q.UnknownFacts {
+			o.skip(fact.What+" of queue "+q.Name, fact.Err)
 		}
 	}
-	fullyChecked := len(o.gaps) == gapsBefore // the earlier gaps are about groups that could not be listed or described
+	fullyChecked := len(o.unknownFacts) == unknownBefore // the earlier ones are about groups that could not be listed or described
 	if len(queues) > 0 && fullyChecked && len(o.problems) == 0 && !e.hasOpenDamage {
 		o.say("Nothing holds up %s.", text.Count(len(queues), "queue"))
 	}

@@ -40,7 +40,7 @@ func (e *examination) checkRules(ctx context.Context) (o outcome) {
 	o.add(diagnose.RuleViolations(violations))
 	o.skip("some topics that may break a rule", err)
 
-	if len(o.problems) == 0 && len(o.gaps) == 0 {
+	if len(o.problems) == 0 && len(o.unknownFacts) == 0 {
 		o.say("All running brokers enforce the rules for topics, and no topic breaks a bound.")
 	}
 	// That is no problem, because a rule can be older than its topics. But its pattern may be misspelt.

@@ -40,7 +40,7 @@ var table = [][]check{
 }
 
 type check struct {
-	what  string // what it checks; the name of the gap if it cannot run
+	what  string // what it checks; the name of the unknown fact if it cannot run
 	needs need
 	run   func(*examination, context.Context) outcome
 }
@@ -73,9 +73,9 @@ func (c check) runOn(ctx context.Context, e *examination) (o outcome) {
 	if ctx.Err() == nil {
 		return o
 	}
-	// Replace the various errors that the end of ctx has caused by one gap.
-	o.gaps = slices.DeleteFunc(o.gaps, func(g diagnose.Gap) bool {
-		return errors.Is(g.Err, context.DeadlineExceeded) || errors.Is(g.Err, context.Canceled) || errors.Is(g.Err, kgo.ErrClientClosed)
+	// Replace the various errors that the end of ctx has caused by one unknown fact.
+	o.unknownFacts = slices.DeleteFunc(o.unknownFacts, func(u diagnose.UnknownFact) bool {
+		return errors.Is(u.Err, context.DeadlineExceeded) || errors.Is(u.Err, context.Canceled) || errors.Is(u.Err, kgo.ErrClientClosed)
 	})
 	o.good = nil
 	o.skip(c.what, errOutOfTime)

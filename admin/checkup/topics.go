@@ -29,7 +29,7 @@ func (e *examination) checkRelays(ctx context.Context) (o outcome) {
 // checkTiering looks at tiered storage. It says nothing about a cluster that does not use it.
 func (e *examination) checkTiering(ctx context.Context) (o outcome) {
 	f := admin.CheckTiering(ctx, e.topicQuery())
-	o.gaps = f.Gaps
+	o.unknownFacts = f.UnknownFacts
 	o.problems = f.Problems
 	sum := diagnose.SumTiers(f.Topics...)
 	allSizesKnown := sum.Uncounted == 0

@@ -45,12 +45,12 @@ type Queue struct {
 	// the letters of other queues that use this topic.
 	Dead int64
 
-	Err  error // why the partitions are unknown
-	Gaps []Gap
+	Err          error // why the partitions are unknown
+	UnknownFacts []UnknownFact
 }
 
-// Gap is something that is unknown, such as a part of a queue.
-type Gap struct {
+// UnknownFact is something that could not be found out, such as a part of a queue.
+type UnknownFact struct {
 	What string // such as "the settings"
 	Err  error
 }

@@ -93,10 +93,10 @@ func TestStateOfCluster(t *testing.T) {
 			admin.AddRetention(ctx, c.client, queues, patience)
 			q := queues[0]
 			p := q.Partitions[0]
-			expect(t, "<nil> [] 3 4 4", q.Err, q.Gaps, q.Dead, q.Total().Lag, q.Total().Ready)
+			expect(t, "<nil> [] 3 4 4", q.Err, q.UnknownFacts, q.Dead, q.Total().Lag, q.Total().Ready)
 			expect(t, "2 3 6 168h0m0s", p.LogStartOffset, p.StartOffset, p.EndOffset, p.Retention.Time)
 			hidden := admin.Queues(ctx, guest, groups, patience)[0]
-			expect(t, "true the settings", errors.Is(hidden.Err, kerr.GroupAuthorizationFailed), hidden.Gaps[0].What)
+			expect(t, "true the settings", errors.Is(hidden.Err, kerr.GroupAuthorizationFailed), hidden.UnknownFacts[0].What)
 		})
 		simulator.Step(t, "transaction", func() {
 			producer := c.connect("root", kgo.TransactionalID("till"))

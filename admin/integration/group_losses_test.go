@@ -34,8 +34,8 @@ func (c *cluster) checkGroups(client *kgo.Client) (found []string) {
 	for _, p := range findings.Losses {
 		found = append(found, rest.ReplaceAllString(p.What, ""))
 	}
-	for _, gap := range findings.Gaps {
-		found = append(found, "unknown: "+gap.What)
+	for _, fact := range findings.UnknownFacts {
+		found = append(found, "unknown: "+fact.What)
 	}
 	return found
 }
@@ -257,7 +257,7 @@ func TestPurgeAfterTheFirstReadOfOffsets(t *testing.T) {
 			return c.metadata(ctx)
 		})
 		must(t, err)
-		problems, gaps := admin.GroupLosses(t.Context(), c.client, groups[0], lags[0])
-		expect(t, "[repartition-0 2/10] [] []", lagText(lags[0]), problems, gaps)
+		problems, unknownFacts := admin.GroupLosses(t.Context(), c.client, groups[0], lags[0])
+		expect(t, "[repartition-0 2/10] [] []", lagText(lags[0]), problems, unknownFacts)
 	})
 }

@@ -148,7 +148,7 @@ func TestUnreachableBroker(t *testing.T) {
 			t.Errorf("the search for transactions says %v", found.LeaderErr)
 		}
 		findings := admin.BrokerFindings(ctx, client, brokers)
-		if len(findings.Own) != 1 || !slices.ContainsFunc(findings.Gaps, func(g diagnose.Gap) bool { return errors.Is(g.Err, errBlocked) }) {
+		if len(findings.Own) != 1 || !slices.ContainsFunc(findings.UnknownFacts, func(u diagnose.UnknownFact) bool { return errors.Is(u.Err, errBlocked) }) {
 			t.Errorf("got the findings %+v", findings)
 		}
 	})

@@ -47,8 +47,8 @@ func (c *cluster) awaitJobs(client *kgo.Client, group string, q peek.Query, want
 	c.t.Helper()
 	poll.UntilNil(c.t, "the group has the jobs", func() error {
 		var got string
-		if got, found = c.peek(client, group, q); got != want || len(found.Gaps) > 0 {
-			return fmt.Errorf("got %q and %v, want %q", got, found.Gaps, want)
+		if got, found = c.peek(client, group, q); got != want || len(found.UnknownFacts) > 0 {
+			return fmt.Errorf("got %q and %v, want %q", got, found.UnknownFacts, want)
 		}
 		return nil
 	})
@@ -90,8 +90,8 @@ func TestPeek(t *testing.T) {
 			guest := c.connect("guest")
 			await := func(q peek.Query, want error) {
 				poll.UntilNil(t, "both partitions are refused", func() error {
-					if got, found := c.peek(guest, "workers", q); got != "" || len(found.Gaps) != 2 || !errors.Is(found.Gaps[0].Err, want) {
-						return fmt.Errorf("got %q and %v, want %v", got, found.Gaps, want)
+					if got, found := c.peek(guest, "workers", q); got != "" || len(found.UnknownFacts) != 2 || !errors.Is(found.UnknownFacts[0].Err, want) {
+						return fmt.Errorf("got %q and %v, want %v", got, found.UnknownFacts, want)
 					}
 					return nil
 				})

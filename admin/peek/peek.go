@@ -70,8 +70,8 @@ type Result struct {
 	Provisional bool
 	// Keyless has the topics that the user may not read. Their jobs have unknown keys.
 	Keyless []string
-	// Gaps has the partitions whose jobs are missing from Jobs, in whole or in part, with the reasons.
-	Gaps []diagnose.Gap
+	// UnknownFacts has the partitions whose jobs are missing from Jobs, in whole or in part, with the reasons.
+	UnknownFacts []diagnose.UnknownFact
 }
 
 type lister struct {
@@ -109,10 +109,10 @@ func List(ctx context.Context, client *kgo.Client, g admin.Group, queue *diagnos
 			what += fmt.Sprintf(" from offset %d on", next)
 		}
 		if ctx.Err() != nil {
-			l.Gaps = append(l.Gaps, diagnose.Gap{What: what + ", and those of later partitions", Err: err})
+			l.UnknownFacts = append(l.UnknownFacts, diagnose.UnknownFact{What: what + ", and those of later partitions", Err: err})
 			break
 		}
-		l.Gaps = append(l.Gaps, diagnose.Gap{What: what, Err: err})
+		l.UnknownFacts = append(l.UnknownFacts, diagnose.UnknownFact{What: what, Err: err})
 	}
 	return l.Result
 }

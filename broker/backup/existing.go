@@ -26,7 +26,7 @@ type Existing struct {
 	nodes        []Node                   // sorted; without the znodes below topics
 	states       map[string][]storedState // by topic, sorted by partition
 	highestEpoch int32                    // the highest leader epoch or controller epoch in the znodes
-	marker       marker                   // left by an interrupted restore; zero if there is none
+	marker       restoreMarker            // left by an interrupted restore; zero if there is none
 }
 
 // storedState is the part of a partition's state that a Plan needs. It takes a tenth of the memory of the partition's two

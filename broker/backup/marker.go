@@ -10,9 +10,9 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// marker is the content of the znode /cluster/id while a restore runs. It lacks the field with the cluster id that brokers
+// restoreMarker is the content of the znode /cluster/id while a restore runs. It lacks the field with the cluster id that brokers
 // expect. Brokers of Gracchus and Kafka therefore refuse to start on the half-restored cluster, and print the marker.
-type marker struct {
+type restoreMarker struct {
 	Version string `json:"version"`
 	Note    string `json:"note"` // for the operator who sees the marker
 	Source  source `json:"restore_from"`
@@ -38,12 +38,12 @@ var errUnfinished = errors.New("a restore of this cluster has not finished: repe
 func holdsMarker(path string) bool { return path == zkmeta.ClusterIDPath || path == "/cluster" }
 
 // parseMarker parses the data of /cluster/id. ok is false for an ordinary cluster id, which has no Source.
-func parseMarker(data []byte) (m marker, ok bool) {
+func parseMarker(data []byte) (m restoreMarker, ok bool) {
 	err := json.Unmarshal(data, &m)
 	return m, err == nil && m.Source != ""
 }
 
-func (m marker) begin(ctx context.Context, zk *session.Client) error {
+func (m restoreMarker) begin(ctx context.Context, zk *session.Client) error {
 	m.Version = "1"
 	m.Note = "gracchus restore has not finished; repeat it"
 	data, err := json.Marshal(m)
@@ -54,7 +54,7 @@ func (m marker) begin(ctx context.Context, zk *session.Client) error {
 }
 
 // finish replaces the marker with the cluster's id. From here on brokers can start.
-func (m marker) finish(ctx context.Context, zk *session.Client) error {
+func (m restoreMarker) finish(ctx context.Context, zk *session.Client) error {
 	data, err := zkmeta.EncodeClusterID(m.Cluster)
 	if err != nil {
 		return err

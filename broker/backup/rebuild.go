@@ -24,7 +24,7 @@ func (p *Plan) Rebuild(ctx context.Context, zk *session.Client, fsys vfs.FS, con
 	if err := p.existing.checkUnchanged(ctx, zk); err != nil {
 		return err
 	}
-	m := marker{Source: fromLogs, Cluster: p.Cluster, Epoch: p.newEpoch}
+	m := restoreMarker{Source: fromLogs, Cluster: p.Cluster, Epoch: p.newEpoch}
 	if err := m.begin(ctx, zk); err != nil {
 		return err
 	}

@@ -55,7 +55,7 @@ func Restore(ctx context.Context, zk *session.Client, backup *Snapshot, existing
 	if err := existing.checkSame(oldTree); err != nil {
 		return err
 	}
-	newMarker := marker{Source: fromFile, Cluster: backup.Cluster, Epoch: epoch}
+	newMarker := restoreMarker{Source: fromFile, Cluster: backup.Cluster, Epoch: epoch}
 	if err := newMarker.begin(ctx, zk); err != nil {
 		return err
 	}

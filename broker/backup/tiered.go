@@ -17,7 +17,7 @@ import (
 type TieredRestore struct {
 	existing  *Existing              // what ZooKeeper had before, with the marker of an interrupted restore
 	dirs      []storage.InspectedDir // the log directories of that broker
-	newMarker marker                 // the marker of this restore; Begin sets it
+	newMarker restoreMarker          // the marker of this restore; Begin sets it
 }
 
 // TieredTopic is a topic whose records are in a bucket.
@@ -55,7 +55,7 @@ func (r *TieredRestore) Unfinished() (topics []string, broker int32) {
 func (r *TieredRestore) Begin(
 	ctx context.Context, zk *session.Client, broker int32, topics []TieredTopic,
 ) (cluster string, epoch int32, err error) {
-	r.newMarker = marker{Source: fromBucket, Cluster: r.existing.Cluster, Broker: broker}
+	r.newMarker = restoreMarker{Source: fromBucket, Cluster: r.existing.Cluster, Broker: broker}
 	if r.newMarker.Cluster == "" {
 		r.newMarker.Cluster = zkmeta.NewClusterID()
 	}

@@ -31,12 +31,12 @@ func (r *request) resender(filter deadletters.Filter) (*deadletters.Resender, er
 	case q.Err != nil:
 		return nil, q.Err
 	case q.Settings == nil:
-		// The settings could not be read. q.Gaps has an error for each unread part of the queue's description. Report a
+		// The settings could not be read. q.UnknownFacts has an error for each unread part of the queue's description. Report a
 		// missing permission, or else the first error.
 		var cause error
-		for _, gap := range q.Gaps {
-			if cause == nil || admin.IsDenial(gap.Err) {
-				cause = gap.Err
+		for _, fact := range q.UnknownFacts {
+			if cause == nil || admin.IsDenial(fact.Err) {
+				cause = fact.Err
 			}
 		}
 		return nil, fmt.Errorf("the settings of the queue are unknown: %w", cause)

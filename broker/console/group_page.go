@@ -72,12 +72,12 @@ func showGroup(r *request) error {
 
 // lossNotes says which records a group has lost to retention or DeleteRecords.
 func lossNotes(r *request, group admin.Group, lag admin.GroupLag) (notes []string) {
-	losses, gaps := admin.GroupLosses(r.Context(), r.client, group, lag)
+	losses, unknownFacts := admin.GroupLosses(r.Context(), r.client, group, lag)
 	shown, omitted := diagnose.Shorten(losses)
 	for _, p := range shown {
 		notes = append(notes, p.What+" "+p.Do)
 	}
-	return slices.Concat(notes, omitted, uncheckedNotes(gaps))
+	return slices.Concat(notes, omitted, uncheckedNotes(unknownFacts))
 }
 
 // lagNotes says what a lag leaves out. endsErr says why the end offsets of some partitions are unknown.

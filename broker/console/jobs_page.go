@@ -14,7 +14,7 @@ import (
 
 const maxJobRows = 100
 
-// jobsPage is what jobs_page.templ shows. The embedded peek.Result supplies Jobs, More, Gaps, Keyless and Provisional.
+// jobsPage is what jobs_page.templ shows. The embedded peek.Result supplies Jobs, More, UnknownFacts, Keyless and Provisional.
 type jobsPage struct {
 	peek.Result
 	Queue  string
@@ -110,11 +110,11 @@ func optionalNumber(text, what string, bits int) (*int64, error) {
 
 // addNotes adds notes for the user about what the list lacks, and about a paused queue.
 func (p *jobsPage) addNotes(paused bool) {
-	const mostGaps = 3 // a gap is a partition whose jobs could not be read
-	for _, gap := range p.Gaps[:min(len(p.Gaps), mostGaps)] {
-		p.Notes = append(p.Notes, "The list lacks "+gap.What+": "+explain(gap.Err)+".")
+	const mostUnknown = 3 // partitions whose jobs could not be read
+	for _, fact := range p.UnknownFacts[:min(len(p.UnknownFacts), mostUnknown)] {
+		p.Notes = append(p.Notes, "The list lacks "+fact.What+": "+explain(fact.Err)+".")
 	}
-	if n := len(p.Gaps) - mostGaps; n > 0 {
+	if n := len(p.UnknownFacts) - mostUnknown; n > 0 {
 		p.Notes = append(p.Notes, "It also lacks "+counted(n, "other partition")+".")
 	}
 	for _, topic := range p.Keyless {

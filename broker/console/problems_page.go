@@ -72,16 +72,16 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 	r.memory.sawGroups(found.Groups)
 	problems := found.Problems()
 	shown, omissionNotes := diagnose.Shorten(problems)
-	notes := append(uncheckedNotes(found.Gaps), omissionNotes...)
+	notes := append(uncheckedNotes(found.UnknownFacts), omissionNotes...)
 	return &diagnosis{Problems: shown, Count: len(problems), Notes: notes, Evictions: found.Evictions}, nil
 }
 
-// uncheckedNotes returns a note for each gap, which is a check that could not be made.
-func uncheckedNotes(gaps []diagnose.Gap) (notes []string) {
-	for _, gap := range gaps[:min(len(gaps), maxUnchecked)] {
-		notes = append(notes, "Not checked: "+gap.What+". "+sentence(explain(gap.Err)))
+// uncheckedNotes returns a note for each check that could not be made.
+func uncheckedNotes(unknownFacts []diagnose.UnknownFact) (notes []string) {
+	for _, fact := range unknownFacts[:min(len(unknownFacts), maxUnchecked)] {
+		notes = append(notes, "Not checked: "+fact.What+". "+sentence(explain(fact.Err)))
 	}
-	if more := len(gaps) - maxUnchecked; more > 0 {
+	if more := len(unknownFacts) - maxUnchecked; more > 0 {
 		notes = append(notes, "Not checked: "+formatCount(more)+" more, which gracchus doctor --json lists.")
 	}
 	return notes

@@ -95,19 +95,19 @@ func (r *request) queueGroup(ctx context.Context, name string) (admin.Group, err
 	return g, g.Err
 }
 
-// queueNotes returns a sentence for each kind of fact (Gap.What) that could not be read. If several queues lack the same kind,
+// queueNotes returns a sentence for each kind of fact (UnknownFact.What) that could not be read. If several queues lack the same kind,
 // the sentence names only the first of those queues.
 func queueNotes(queues ...diagnose.Queue) (notes []string) {
 	noted := map[string]bool{}
 	for _, q := range queues {
-		gaps := q.Gaps
+		unknownFacts := q.UnknownFacts
 		if q.Err != nil {
-			gaps = []diagnose.Gap{{What: "the partitions", Err: q.Err}}
+			unknownFacts = []diagnose.UnknownFact{{What: "the partitions", Err: q.Err}}
 		}
-		for _, gap := range gaps {
-			if !noted[gap.What] {
-				noted[gap.What] = true
-				notes = append(notes, fmt.Sprintf("For the queue %s, the console lacks %s: %s.", quote(q.Name), gap.What, explain(gap.Err)))
+		for _, fact := range unknownFacts {
+			if !noted[fact.What] {
+				noted[fact.What] = true
+				notes = append(notes, fmt.Sprintf("For the queue %s, the console lacks %s: %s.", quote(q.Name), fact.What, explain(fact.Err)))
 			}
 		}
 	}

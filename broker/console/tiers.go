@@ -48,7 +48,7 @@ func (r *request) tiers(names ...string) map[string]*tiers {
 			TieredTopic: t,
 			Sum:         diagnose.SumTiers(t),
 			Problems:    diagnose.TieredTopics(one, time.Now()),
-			Notes:       uncheckedNotes(admin.TierGaps(one)),
+			Notes:       uncheckedNotes(admin.UnknownTiers(one)),
 		}
 	}
 	return found

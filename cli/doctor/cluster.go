@@ -64,8 +64,8 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) *checku
 	for _, eviction := range found.Evictions {
 		r.good("Earlier: %s", eviction)
 	}
-	for _, gap := range found.Gaps { // what could not be checked
-		r.skip(gap.What, gap.Err)
+	for _, fact := range found.UnknownFacts { // what could not be checked
+		r.skip(fact.What, fact.Err)
 	}
 	return found
 }

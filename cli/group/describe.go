@@ -104,18 +104,18 @@ func describeGroup(ctx context.Context, cl connect.Cluster, name string) (Descri
 	if omitted := lag.UncommittedText(); omitted != "" { // the lag leaves out partitions without a committed offset
 		g.warnings = append(g.warnings, fmt.Sprintf("group %s: %s", name, omitted))
 	}
-	losses, gaps := admin.GroupLosses(ctx, cl.Client.Client, found, lag)
+	losses, unknownFacts := admin.GroupLosses(ctx, cl.Client.Client, found, lag)
 	for _, p := range losses {
 		g.warnings = append(g.warnings, p.What+" "+p.Do)
 	}
-	g.warnOfGaps(gaps)
+	g.warnOfUnknown(unknownFacts)
 	return g, explain.For(lag.Err, "", "group %s", name)
 }
 
-// warnOfGaps adds a warning for each fact that could not be read.
-func (g *Described) warnOfGaps(gaps []diagnose.Gap) {
-	for _, gap := range gaps {
-		g.warnings = append(g.warnings, fmt.Sprintf("%v, so this lacks %s", explain.For(gap.Err, "", "group %s", g.Name), gap.What))
+// warnOfUnknown adds a warning for each fact that could not be read.
+func (g *Described) warnOfUnknown(unknownFacts []diagnose.UnknownFact) {
+	for _, fact := range unknownFacts {
+		g.warnings = append(g.warnings, fmt.Sprintf("%v, so this lacks %s", explain.For(fact.Err, "", "group %s", g.Name), fact.What))
 	}
 }
 

@@ -106,7 +106,7 @@ func (g *Described) addQueue(ctx context.Context, cl connect.Cluster, found admi
 	for _, err := range unconfirmedRestoreErrors(ctx, cl, q.Topics()) {
 		g.warnings = append(g.warnings, err.Error())
 	}
-	g.warnOfGaps(q.Gaps)
+	g.warnOfUnknown(q.UnknownFacts)
 	return nil
 }
 

@@ -145,12 +145,12 @@ func (f *peekFlags) run(ctx context.Context, cl connect.Cluster, cmd *cobra.Comm
 		return printJobs(table, jobs, f.keysOnly, time.Now())
 	})
 	f.printNotes(cmd.ErrOrStderr(), &found, q.Paused())
-	// A gap is a partition whose jobs could not all be listed. Report the first few, and count the others.
+	// Report the first few partitions whose jobs could not all be listed, and count the others.
 	const mostErrors = 3
-	for _, gap := range found.Gaps[:min(len(found.Gaps), mostErrors)] {
-		err = errors.Join(err, explain.For(gap.Err, "", "%s in queue %s", gap.What, name))
+	for _, fact := range found.UnknownFacts[:min(len(found.UnknownFacts), mostErrors)] {
+		err = errors.Join(err, explain.For(fact.Err, "", "%s in queue %s", fact.What, name))
 	}
-	if n := len(found.Gaps) - mostErrors; n > 0 {
+	if n := len(found.UnknownFacts) - mostErrors; n > 0 {
 		err = errors.Join(err, fmt.Errorf("the list also lacks %s", text.Count(n, "other partition")))
 	}
 	return err
@@ -168,7 +168,7 @@ func (f *peekFlags) printNotes(out io.Writer, found *peek.Result, paused bool) {
 		output.Warn(out, "the queue is paused")
 	}
 	switch {
-	case len(found.Gaps) > 0:
+	case len(found.UnknownFacts) > 0:
 		// The list is incomplete, and run reports why.
 	case f.keysOnly && len(found.Keys) == 0:
 		fmt.Fprintln(out, "No key holds up a job.")

@@ -77,8 +77,8 @@ func addTiers(ctx context.Context, cl connect.Cluster, topics []Described) (warn
 	for _, problem := range diagnose.TieredTopics(tiered, time.Now()) {
 		warnings = append(warnings, problem.What+" "+problem.Do)
 	}
-	for _, gap := range admin.TierGaps(tiered) { // a gap is something that could not be checked
-		warnings = append(warnings, fmt.Sprintf("%s are unknown: %v", gap.What, gap.Err))
+	for _, fact := range admin.UnknownTiers(tiered) {
+		warnings = append(warnings, fmt.Sprintf("%s are unknown: %v", fact.What, fact.Err))
 	}
 	return warnings
 }

@@ -38,15 +38,15 @@ func (t *Table) FirstPresent(l Lineage, from int64) int64 {
 	return first
 }
 
-// Uploaded returns the last offset up to which the local segments are uploaded, or −1 if nothing was ever uploaded. It stops at a gap,
-// so that the leader uploads the gap before any replica deletes it. The result is below localStart if that offset is not uploaded.
+// Uploaded returns the last offset up to which the local segments are uploaded, or −1 if nothing was ever uploaded. It stops at missing
+// offsets, so that the leader uploads them before any replica deletes them. The result is below localStart if that offset is not uploaded.
 func (t *Table) Uploaded(l Lineage, localStart int64) int64 {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	lastBeforeGap := t.firstMissing(l, localStart) - 1
-	// If the first local offset is not uploaded, lastBeforeGap is localStart−1, even if the remote segments end earlier or there are
-	// none. So limit it to t.highest. Gaps below localStart are not checked.
-	return min(lastBeforeGap, t.highest)
+	lastPresent := t.firstMissing(l, localStart) - 1
+	// If the first local offset is not uploaded, lastPresent is localStart−1, even if the remote segments end earlier or there are
+	// none. So limit it to t.highest. Offsets below localStart are not checked.
+	return min(lastPresent, t.highest)
 }
 
 // WasDeleted reports whether a leader has deleted the remote segment of this offset, or of a later one in its epoch.
