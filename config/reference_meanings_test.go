@@ -16,7 +16,7 @@ var meanings = map[string]string{
 
 	"share.auto.offset.reset": "The share group starts here in a topic that is new to it: at latest, at earliest, or at a time before now. Such a time is an ISO 8601 duration, as in by_duration:PT2H.",
 
-	"gracchus.relay.route.TARGET": "Records that meet this condition are copied to the topic `TARGET`.",
+	"gracchus.relay.route.TARGET": "Records that meet this condition are forwarded to the topic `TARGET`.",
 
 	"producer_byte_rate":       "The bytes a second that the client may send in Produce requests.",
 	"consumer_byte_rate":       "The bytes a second that the client may get in Fetch responses.",

@@ -15,9 +15,9 @@ import (
 // relayDocs describes the settings of relay topics. They are not in the table of topic properties,
 // because DescribeConfigs lists them only for relay topics, and because each route is a setting with a name of its own.
 var relayDocs = map[string]string{
-	relayconfig.Enable: "Whether this is a relay topic. The broker copies its records to other topics: " +
+	relayconfig.Enable: "Whether this is a relay topic. The broker forwards its records to other topics: " +
 		"by routes, after a delay, or after a commit.",
-	relayconfig.RoutePrefix:    "Records that meet this condition are copied to the topic at the end of the setting's name.",
+	relayconfig.RoutePrefix:    "Records that meet this condition are forwarded to the topic at the end of the setting's name.",
 	relayconfig.AlternateTopic: "This topic gets the records that match no route.",
 	relayconfig.FailedTopic:    "This topic gets the records that cannot be passed on.",
 	relayconfig.CheckTopic:     "This topic gets the checks of half messages that have no decision.",

@@ -72,7 +72,7 @@ var logProperties = []property{
 		doc: "The broker stores the start offset of each log at this interval, in milliseconds."},
 	{name: "log.segment.delete.delay.ms", kind: kindLong, value: "60000", valid: atLeast(0), mode: clusterWide, status: effective,
 		doc: "The broker renames a deleted file first, and removes it after this many milliseconds. " +
-			"A relay topic also keeps its originals this long after their copies."},
+			"A relay topic also keeps its originals this long after it has forwarded them."},
 	{name: "log.preallocate", kind: kindBool, value: "false", mode: clusterWide, status: effective,
 		doc: "If this is true, the broker gives a new segment file its full size at once."},
 	{name: "log.initial.task.delay.ms", kind: kindLong, value: "30000", valid: atLeast(0), status: effective, internal: true,

@@ -54,11 +54,11 @@ var remoteProperties = []property{
 		doc: "The broker uploads this many segments at a time. -1 means remote.log.manager.thread.pool.size. " +
 			"If neither is set, a large machine has 10 for each 16 cores."},
 	{name: "remote.log.manager.copy.max.bytes.per.second", kind: kindLong, value: noLimit, valid: atLeast(1), mode: clusterWide,
-		doc: "The broker copies at most this many bytes a second to tiered storage, for all partitions together."},
+		doc: "The broker uploads at most this many bytes a second to tiered storage, for all partitions together."},
 	{name: "remote.log.manager.copy.quota.window.num", kind: kindInt, value: "11", valid: atLeast(1), status: noEffect,
-		doc: "Kafka computes the rate of copies to tiered storage from this many samples."},
+		doc: "Kafka computes the rate of uploads to tiered storage from this many samples."},
 	{name: "remote.log.manager.copy.quota.window.size.seconds", kind: kindInt, value: "1", valid: atLeast(1), status: noEffect,
-		doc: "A sample for the rate of copies to tiered storage is this many seconds long."},
+		doc: "A sample for the rate of uploads to tiered storage is this many seconds long."},
 	{name: expirersProperty, kind: kindInt, value: "-1",
 		doc: "This many partitions delete remote segments at a time. -1 means remote.log.manager.thread.pool.size."},
 	{name: "remote.log.manager.fetch.max.bytes.per.second", kind: kindLong, value: noLimit, valid: atLeast(1), mode: clusterWide,
@@ -68,7 +68,7 @@ var remoteProperties = []property{
 	{name: "remote.log.manager.fetch.quota.window.size.seconds", kind: kindInt, value: "1", valid: atLeast(1),
 		doc: "A sample for the rate of reads from tiered storage is this many seconds long."},
 	{name: taskIntervalProperty, kind: kindLong, value: "30000", valid: atLeast(1),
-		doc: "A tiered partition looks for segments to copy and to delete at this interval, in milliseconds. " +
+		doc: "A tiered partition looks for segments to upload and to delete at this interval, in milliseconds. " +
 			"With gracchus.remote.url the default is 5000."},
 	{name: "remote.log.manager.task.retry.backoff.max.ms", kind: kindLong, value: "30000", valid: atLeast(1), status: noEffect,
 		internal: true,

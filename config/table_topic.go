@@ -55,12 +55,12 @@ var topicProperties = []property{
 		doc: "These replicas are throttled where they are written to: * for all, or partition:broker, separated by commas."},
 	{name: "message.downconversion.enable", kind: kindBool, broker: "log.message.downconversion.enable"},
 	{name: "remote.storage.enable", kind: kindBool, value: "false",
-		doc: "This switches on tiered storage: the broker copies rolled segments to the remote store. " +
+		doc: "This switches on tiered storage: the broker uploads rolled segments to the remote store. " +
 			"It cannot be switched off again."},
 	{name: "local.retention.ms", kind: kindLong, valid: atLeast(-2), broker: "log.local.retention.ms"},
 	{name: "local.retention.bytes", kind: kindLong, valid: atLeast(-2), broker: "log.local.retention.bytes"},
 	{name: "remote.log.copy.disable", kind: kindBool, value: "false", status: refused,
-		doc: "This stops copying to tiered storage."},
+		doc: "This stops uploads to tiered storage."},
 	{name: "remote.log.delete.on.disable", kind: kindBool, value: "false", status: refused,
 		doc: "This deletes the topic's data in tiered storage when the topic stops using it."},
 	{name: groupconfig.TopicEnable, kind: kindBool, value: "false", internal: true,
@@ -68,9 +68,9 @@ var topicProperties = []property{
 			"The broker then syncs it before each acknowledgement, whatever its flush.messages says."},
 	{name: maxDecompressedMessage, kind: kindInt, valid: between(1, 2147483639), broker: maxDecompressedMessage, internal: true},
 	{name: copyLagMS, kind: kindLong, value: "0", valid: atLeast(-1), status: noEffect, internal: true,
-		doc: "This delays the copy of a segment to tiered storage until its records are this many milliseconds old."},
+		doc: "This delays the upload of a segment to tiered storage until its records are this many milliseconds old."},
 	{name: copyLagBytes, kind: kindLong, value: "-1", valid: atLeast(-1), status: noEffect, internal: true,
-		doc: "This delays the copy of a segment to tiered storage until this many bytes follow it."},
+		doc: "This delays the upload of a segment to tiered storage until this many bytes follow it."},
 }
 
 // Kafka 4.4 has added these settings of topics.

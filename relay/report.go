@@ -96,7 +96,7 @@ func (r *Relay) WriteMetrics(w *metrics.Writer) {
 		return
 	}
 	w.Family("gracchus_relay_pending_records", metrics.GaugeKind, "Records that are not passed on completely, by state: "+
-		"undecided half messages, waiting timers, and ready records with unwritten copies.")
+		"undecided half messages, waiting timers, and ready records that are yet to be forwarded.")
 	writeEach(all, func(p *relaystatus.Partition, labels ...string) {
 		w.Int(p.Undecided, append(labels, "state", relaystatus.Undecided)...)
 		w.Int(p.Waiting, append(labels, "state", relaystatus.Waiting)...)
@@ -113,7 +113,7 @@ func (r *Relay) WriteMetrics(w *metrics.Writer) {
 		}
 	})
 	w.Family("gracchus_relay_failed_total", metrics.CounterKind,
-		"Copies in the failed topic since this broker began to lead, by relay.error.")
+		"Records in the failed topic since this broker began to lead, by relay.error.")
 	writeEach(all, func(p *relaystatus.Partition, labels ...string) {
 		for _, name := range slices.Sorted(maps.Keys(p.Failed)) {
 			w.Int(p.Failed[name], append(labels, "error", name)...)

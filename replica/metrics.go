@@ -62,9 +62,9 @@ func (r *Replicas) writeTraffic(w *metrics.Writer) {
 	}
 	s := r.shared
 	w.Counter("kafka_server_brokertopicmetrics_replicationbytesin_total",
-		"Bytes that were copied from other leaders.", s.replicatedIn.Value())
+		"Bytes that were replicated from other leaders.", s.replicatedIn.Value())
 	w.Counter("kafka_server_brokertopicmetrics_replicationbytesout_total",
-		"Bytes that followers copied from here.", s.replicatedOut.Value())
+		"Bytes that followers replicated from here.", s.replicatedOut.Value())
 	w.Counter("kafka_server_brokertopicmetrics_invalidoffsetorsequencerecords_total",
 		"Batches that were refused because of wrong offsets or sequence numbers.", s.refusals.wrongOffset.Value())
 	w.Counter("kafka_server_brokertopicmetrics_invalidmessagecrcrecords_total",
@@ -164,7 +164,7 @@ func (r *Replicas) writeFollowing(w *metrics.Writer, rows []row) {
 	w.Gauge("kafka_server_replicafetchermanager_maxlag",
 		"How many records the follower here that is furthest behind lacks.", lag, "clientId", replicaClient)
 	w.Gauge("kafka_server_replicafetchermanager_failedpartitionscount",
-		"Partitions that cannot be copied from their leader at present.", failing, "clientId", replicaClient)
+		"Partitions that cannot be replicated from their leader at present.", failing, "clientId", replicaClient)
 	w.Family("kafka_server_replicafetchermanager_minfetchrate", metrics.GaugeKind,
 		"Requests per second to the leader that is asked least often.")
 	w.Float(r.fetchers.slowest(time.Now()), "clientId", replicaClient)

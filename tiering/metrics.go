@@ -35,15 +35,15 @@ const (
 const familyPrefix = "kafka_server_brokertopicmetrics_"
 
 var families = [topicMetrics]struct{ name, help string }{
-	uploadBytes:       {"remotecopybytes_total", "Bytes of segments that were copied to tiered storage."},
-	uploadRequests:    {"remotecopyrequests_total", "Attempts to copy a segment to tiered storage."},
-	uploadErrors:      {"remotecopyerrors_total", "Failed attempts to copy a segment."},
+	uploadBytes:       {"remotecopybytes_total", "Bytes of segments that were uploaded to tiered storage."},
+	uploadRequests:    {"remotecopyrequests_total", "Attempts to upload a segment to tiered storage."},
+	uploadErrors:      {"remotecopyerrors_total", "Failed attempts to upload a segment."},
 	deleteRequests:    {"remotedeleterequests_total", "Attempts to delete a remote segment."},
 	deleteErrors:      {"remotedeleteerrors_total", "Failed attempts to delete a remote segment."},
 	stateRequests:     {"buildremotelogauxstaterequests_total", "Attempts of followers to take their state from a remote segment."},
 	stateErrors:       {"buildremotelogauxstateerrors_total", "Failed attempts of followers to take their state from a remote segment."},
-	uploadLagBytes:    {"remotecopylagbytes", "Bytes of sealed segments that have no copy yet."},
-	uploadLagSegments: {"remotecopylagsegments", "Sealed segments that have no copy yet."},
+	uploadLagBytes:    {"remotecopylagbytes", "Bytes of sealed segments that are not uploaded yet."},
+	uploadLagSegments: {"remotecopylagsegments", "Sealed segments that are not uploaded yet."},
 	deleteLagBytes:    {"remotedeletelagbytes", "Bytes of remote segments that wait for their deletion."},
 	deleteLagSegments: {"remotedeletelagsegments", "Remote segments that wait for their deletion."},
 	sizeBytes:         {"remotelogsizebytes", "Bytes of remote segments, before compression."},

@@ -66,7 +66,7 @@ var (
 		"Run `gracchus cluster replicate-internal-topics --execute`. It names the settings that keep a topic weak.")
 	CheckLostRecords = partitionChecks.add("lost-records", onlyWarning,
 		"Partitions have [lost committed records](losses.md), or may have, for example in a power failure or an unclean election. "+
-			"Or a relay topic cannot make lost copies again. The partitions of one event share a message.",
+			"Or a relay topic cannot forward lost records again. The partitions of one event share a message.",
 		"Read the whole list with `gracchus cluster losses`, produce again what you need, and acknowledge the list.")
 	CheckSetAsideRecords = partitionChecks.add("set-aside-records", onlyWarning,
 		"A replica had committed records that its leader lacked, for example after an unclean election. "+
@@ -79,7 +79,7 @@ var (
 			"Or run `gracchus cluster decommission`, if the other brokers are enough for all replicas.")
 	CheckRefusedReplicas = partitionChecks.add("refused-replicas", onlyWarning,
 		"A broker refuses replicas, because their directories have another topic's id. Usually a topic of the same name was "+
-			"[deleted without this broker](clusters.md#deletions-that-wait). These replicas copy nothing, and moves to them do not end.",
+			"[deleted without this broker](clusters.md#deletions-that-wait). These replicas fetch nothing, and moves to them do not end.",
 		"Stop the broker, move the directories out of its log directories, and start it. "+
 			"The message says if a directory must be renamed instead.")
 	CheckLeftThrottle = partitionChecks.add("left-throttle", onlyWarning,
@@ -214,7 +214,7 @@ var (
 	tieredChecks = &section{
 		title: "Tiered storage",
 		intro: "`doctor` shows the errors that leaders have met. It does not open the store itself. " +
-			"An error is a failure if it stops reads, and a warning if it stops copies or deletions.",
+			"An error is a failure if it stops reads, and a warning if it stops uploads or deletions.",
 	}
 
 	CheckTieredStoreUnavailable = tieredChecks.add("tiered-store-unavailable", eitherLevel,
@@ -243,7 +243,7 @@ var (
 		"A leader reports a cause that `doctor` does not know.",
 		"Read the broker's log.")
 	CheckTieredBehind = tieredChecks.add("tiered-behind", onlyWarning,
-		"A rolled segment has waited 10 minutes for its copy, although no copy fails.",
+		"A rolled segment has waited 10 minutes for its upload, although no upload fails.",
 		"Wait if the topic has just become tiered. "+
 			"Otherwise check the network, and raise `remote.log.manager.copy.max.bytes.per.second` or "+
 			"`remote.log.manager.copier.thread.pool.size`.")

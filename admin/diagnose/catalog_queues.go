@@ -86,8 +86,8 @@ var (
 		"A half message has got no decision between two checks.",
 		"Run the service that reads the check topic. It must send each decision to the partition in the header `relay.source`.")
 	CheckRelayBlocked = relayChecks.add("relay-blocked", eitherLevel,
-		"A topic does not take its copies. After 10 seconds it is a failure.",
-		"Remove the cause that the message names, such as a missing leader. The copies wait until then.")
+		"A topic does not take its records. After 10 seconds it is a failure.",
+		"Remove the cause that the message names, such as a missing leader. The records wait until then.")
 	CheckRelayOverdue = relayChecks.add("relay-overdue", onlyWarning,
 		"Timers or checks are 30 seconds late or more, and no target blocks.",
 		"Look for an open transaction or missing replicas. "+

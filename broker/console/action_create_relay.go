@@ -23,7 +23,7 @@ var newRelayNeed = needs(acl.Create, aNewTopic).
 func createRelay(r *request) (*dialog, error) {
 	d := &dialog{
 		Title: "Create a relay topic", Back: link("Show the relay topics", "/relays"), Fields: newRelayFields(),
-		Lead: "Producers write to a relay topic. The brokers copy each record to the topics whose routes it matches, " +
+		Lead: "Producers write to a relay topic. The brokers forward each record to the topics whose routes it matches, " +
 			"and consumers read those. " +
 			"It needs only a name and a route. An empty field has the default.",
 	}

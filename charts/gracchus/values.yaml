@@ -101,7 +101,7 @@ auth:
   superUsers: [admin]
 
 scaleDown:
-  # The bytes a second that a broker copies while brokers are emptied, or "off".
+  # The bytes a second that a broker replicates while brokers are emptied, or "off".
   throttle: 50MB
   # An admission policy refuses to remove pods whose brokers were not emptied, as kubectl scale would.
   # Creating it needs rights for the whole cluster.

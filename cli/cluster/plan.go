@@ -33,7 +33,7 @@ func AddPlanFlags(cmd *cobra.Command) *PlanFlags {
 	f := &PlanFlags{}
 	flags := cmd.Flags()
 	flags.BoolVar(&f.execute, "execute", false, "move the replicas")
-	flags.StringVar(&f.throttle, "throttle", "50MB", "how many `bytes` a second each broker may copy, or off")
+	flags.StringVar(&f.throttle, "throttle", "50MB", "how many `bytes` a second each broker may replicate, or off")
 	flags.BoolVar(&f.noWait, "no-wait", false, "end when the moves have begun; finish later with gracchus cluster resume")
 	flags.BoolVar(&f.ignoreRacks, "ignore-racks", false, "plan as if no broker had a rack")
 	cmdline.WithJSON(cmd)

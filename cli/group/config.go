@@ -86,7 +86,7 @@ func changeSettings(ctx context.Context, cl connect.Cluster, notes io.Writer, wi
 
 const queueSettingsHelp = `A queue delivers a record again if a worker releases it, or holds it for longer than --lock.
 --retry makes it wait first. After --max-deliveries, or if a worker rejects it, or if it is
-older than --ttl, the record is dropped. With --dead-letters a copy goes to the topic
+older than --ttl, the record is dropped. With --dead-letters a letter goes to the topic
 dlq.GROUP. The command creates that topic, or enables dead letters on it if it exists.
 --dead-letters=false turns them off.
 
@@ -118,7 +118,7 @@ func (f *groupSettingsFlags) add(cmd *cobra.Command, configFlag string) {
 		"the `waits` before a queue delivers a record again, such as 1s,10s,5m; the last one repeats, and none turns this off")
 	flags.IntVar(&f.maxDeliveries, "max-deliveries", 0, "a queue gives a record up after this `number` of deliveries (default 5)")
 	f.jobs.add(cmd)
-	flags.BoolVar(&f.deadLetters, "dead-letters", false, "copy the records that a queue gives up to the topic dlq.GROUP")
+	flags.BoolVar(&f.deadLetters, "dead-letters", false, "send the records that a queue gives up to the topic dlq.GROUP")
 	flags.StringVar(&f.deadLetterTopic, "dead-letter-topic", "", "like --dead-letters, but with this `topic`, whose name begins with dlq.")
 	flags.StringArrayVar(&f.configs, configFlag, nil, "another setting of the group, as `name=value`; may be repeated")
 }

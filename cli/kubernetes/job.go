@@ -35,7 +35,7 @@ type job struct {
 // StatefulSet, and action gets the others.
 func jobCommand(cmd *cobra.Command, action func(ctx context.Context, j job, args []string) error) *cobra.Command {
 	j := job{dirs: podconfig.InPod}
-	cmd.Flags().StringVar(&j.throttle, "throttle", "50MB", "how many `bytes` a second each broker may copy, or off")
+	cmd.Flags().StringVar(&j.throttle, "throttle", "50MB", "how many `bytes` a second each broker may replicate, or off")
 	cmd.Flags().DurationVar(&j.startTimeout, "start-timeout", 10*time.Minute, "how long a pod may be without a running broker")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		ctx, stop := cmdline.Interruptible(cmd)

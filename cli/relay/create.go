@@ -71,7 +71,7 @@ topic its settings back if the backup lacks them.`,
 	}
 	cmdline.AddSize(create, &f.size)
 	flags := create.Flags()
-	flags.StringArrayVar(&f.routes, "route", nil, "copy the records that meet a condition to a topic, as `target=condition`; may be repeated")
+	flags.StringArrayVar(&f.routes, "route", nil, "forward the records that meet a condition to a topic, as `target=condition`; may be repeated")
 	flags.BoolVar(&f.checks, "checks", false, "allow half messages, and write their checks to TOPIC.checks")
 	flags.StringVar(&f.checkTopic, "check-topic", "", "like --checks, but write the checks to this `topic`")
 	flags.StringSliceVar(&f.checkBackoff, "check-backoff", nil,

@@ -31,9 +31,9 @@ partition reports. Without a name it shows all relay topics.
 
   UNDECIDED  half messages without a decision
   WAITING    timers that are not due
-  READY      records with unwritten copies, and records that the leader has not read
+  READY      records yet to be forwarded, and records that the leader has not read
   OVERDUE    how long the most overdue timer, check or blocked target has waited
-  FAILED     copies in the failed topic since this broker began to lead
+  FAILED     records in the failed topic since this broker began to lead
 
 A partition has counts only in the state "running". In these states it may have pending
 records, although JSON has 0:

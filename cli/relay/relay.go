@@ -19,7 +19,7 @@ func Command() *cobra.Command {
 		Short:   "Create and describe relay topics: routes, timers and half messages",
 		Long: `Creates and describes relay topics, and changes their routes.
 
-Producers write to a relay topic. The brokers copy each record to the ordinary topics
+Producers write to a relay topic. The brokers forward each record to the ordinary topics
 whose routes it matches: at once, after a delay, or after the commit of a half message.
 Consumers read those topics.
 

@@ -96,7 +96,7 @@ func routeRemoveCommand(c *connect.Flags) *cobra.Command {
 		Use:   "remove TOPIC TARGET...",
 		Short: "Remove routes",
 		Long: `Removes the routes from a relay topic to these targets. The targets and their records
-stay. Records that are ready still get their copies.`,
+stay. Records that are ready are still forwarded.`,
 		Example: `  gracchus relay route remove orders.in eu-orders`,
 		Args:    cmdline.AtLeast(2, "the name of the relay topic and of a target"),
 		RunE: c.Action(func(ctx context.Context, cl connect.Cluster, cmd *cobra.Command, args []string) error {

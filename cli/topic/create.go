@@ -32,7 +32,7 @@ func createCommand(c *connect.Flags) *cobra.Command {
 		Long: `Creates topics. Without --partitions and --replication-factor the brokers use their defaults.
 Times and sizes in --config may have units, as in retention.ms=7d and retention.bytes=10GiB.
 
-With --tiered the brokers copy the topic's segments to their remote store (gracchus.remote.url),
+With --tiered the brokers upload the topic's segments to their remote store (gracchus.remote.url),
 and remove them from their disks after --local-retention. retention.ms still deletes records,
 also from the store. Its default is 7 days.`,
 		Example: `  gracchus topic create orders --partitions 3 --replication-factor 2

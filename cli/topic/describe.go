@@ -69,7 +69,7 @@ records. It says for whom, until when, and how to give up. On a terminal, the co
 has the replicas that are not in sync but have all committed records, if there are some.
 
 For tiered topics it adds the first offset on the leader's disk, the last offset in the remote
-store, the local and the remote size, the size of the rolled segments that are not copied yet,
+store, the local and the remote size, the size of the rolled segments that are not uploaded yet,
 and a state. They are a second table on a terminal, and further columns in a pipe.
 
 On a terminal it also shows what is configured for each topic, what the topic inherits

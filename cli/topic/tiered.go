@@ -30,7 +30,7 @@ type tierFlags struct {
 }
 
 func (f *tierFlags) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.tiered, "tiered", false, "copy the segments to the brokers' remote store; this cannot be switched off")
+	cmd.Flags().BoolVar(&f.tiered, "tiered", false, "upload the segments to the brokers' remote store; this cannot be switched off")
 	cmd.Flags().DurationVar(&f.local, "local-retention", 0,
 		"with --tiered: the `time` for which records also stay on the brokers' disks, such as 1h")
 }
