@@ -34,7 +34,7 @@ func startOn(t *testing.T, h *simulator.Host, m sizing.Host, properties map[stri
 
 func limitOf(name string) string { return fmt.Sprintf("gracchus_budget_limit{budget=%q}", name) }
 
-// The table in limits.md has the values of package sizing. This test shows that the parts have them too.
+// The table in budgets.md has the values of package sizing. This test shows that the parts have them too.
 func TestPartsGetTheBudgetsOfTheMachine(t *testing.T) {
 	ofProcess := []string{"decompressions", "decompressed_batches", "log_files", "client_fetch_files", "broker_fetch_files", "overflow_connections"}
 	for _, m := range []sizing.Host{sizing.Of(sizing.SmallestHeapBytes, 2), sizing.Of(768<<20, 2), sizing.Of(192<<30, 64)} {

@@ -122,7 +122,7 @@ var (
 		"A broker has 80 % of the files open that it may open, or its limit is below 10,000.",
 		"Raise the limit with `ulimit -n` or the service's `LimitNOFILE`, then restart the broker.")
 	CheckFullBudget = brokerChecks.add("full-budget", onlyWarning,
-		"A [budget](limits.md#budgets) of a broker has refused work in the last ten minutes, or has made it wait. "+
+		"A [budget](../design/budgets.md) of a broker has refused work in the last ten minutes, or has made it wait. "+
 			"Waits count if those of half a minute have a mean of 100 ms, and a sum of 5 s. "+
 			"A budget that a start or a fail-over can fill counts only if it stays full for about two minutes, or eight for background work. "+
 			"A broker with too little memory to be the controller counts as long as that is so.",

@@ -9,7 +9,7 @@ import (
 )
 
 // Budget describes a limit whose value depends on the host, such as an amount of memory or a number of goroutines. It is
-// "full" while its use has reached the limit. A Budget enforces nothing. The table in docs/reference/limits.md, and the advice
+// "full" while its use has reached the limit. A Budget enforces nothing. The table in docs/design/budgets.md, and the advice
 // of the command "gracchus doctor", are generated from it. Its texts have no Markdown.
 type Budget struct {
 	// Name is the name under which the running broker reports the use (budget.Usage), and the label in the metrics. It is

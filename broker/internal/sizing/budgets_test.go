@@ -25,7 +25,7 @@ func TestBudgetsAreDescribed(t *testing.T) {
 	}
 }
 
-// The hosts of the table in limits.md: 2 cores and 128 MiB, 2 cores and 1 GiB, and 64 cores and 256 GiB.
+// The hosts of the table in budgets.md: 2 cores and 128 MiB, 2 cores and 1 GiB, and 64 cores and 256 GiB.
 var smallest, small, large = Of(SmallestHeapBytes, 2), Of(768<<20, 2), Of(192<<30, 64)
 
 // stateNames are the budgets whose use follows the number of partitions, groups or jobs. An operator sizes the memory for these.

@@ -31,7 +31,7 @@ func (h Host) LargeFetchesAtOnce() int { return max(h.Cores/2, 1) }
 func (h Host) RemoteSearchBytes() int64 { return h.buffer(1<<20, h.HeapBytes/48) }
 
 const (
-	lightWaitNote    = "A further fetch waits lightly: a record ends its wait with an empty response, and comes with the next fetch."
+	lightWaitNote    = "Further fetches get each new record one round trip later."
 	largeFetchAdvice = "Let these consumers wait longer (fetch.wait.max.ms) or read fewer partitions each, or give the broker more cores."
 )
 
@@ -45,7 +45,7 @@ var fetchBudgets = []Budget{
 	{
 		Name: "follower_fetch_sessions", What: "memory for the fetch sessions of followers",
 		Follows: "1/8 of the heap", Value: Host.FollowerSessionBytes,
-		WhenFull: "A further fetcher copies without a session, and writes with acks=all take longer.",
+		WhenFull: "A further fetcher replicates without a session, and writes with acks=all take longer.",
 		Advice:   "Give the broker more memory, or let it lead fewer partitions.",
 	},
 	{
@@ -61,7 +61,7 @@ var fetchBudgets = []Budget{
 		Advice:   "Give the broker more memory, or let it lead fewer partitions.",
 	},
 	{
-		Name: "light_fetch_waits", What: "memory for fetches that wait lightly",
+		Name: "light_fetch_waits", What: "memory for waiting fetches that have no room for their partitions",
 		Follows: "1/64 of the heap", Value: Host.LightWaitBytes,
 		WhenFull: "A further fetch waits for up to 500 ms, and no record ends that wait.",
 		Advice:   "Give the broker more memory, or spread the consumers over more brokers.",

@@ -13,7 +13,7 @@ import (
 // code matches the names of settings, Kafka's errors and metrics.
 var code = regexp.MustCompile(`\b([a-z]+(\.[a-z]+)+|[A-Za-z]+(_[A-Za-z]+)+)\b`)
 
-// TestReferencePage generates the table of budgets in docs/reference/limits.md.
+// TestReferencePage generates the table of budgets in docs/design/budgets.md.
 func TestReferencePage(t *testing.T) {
 	asCode := func(name string) string {
 		if name == "" {
@@ -27,7 +27,7 @@ func TestReferencePage(t *testing.T) {
 			b.Unit.Format(b.Value(smallest)), b.Unit.Format(b.Value(small)), b.Unit.Format(b.Value(large)),
 			asCode(b.Setting), code.ReplaceAllStringFunc(b.WhenFull, asCode), asCode(cmp.Or(b.Name, b.Metric)))
 	}
-	reference.CheckPart(t, "limits.md", table)
+	reference.CheckPart(t, "design/budgets.md", table)
 }
 
 func page(t *testing.T, name string) string {
@@ -56,7 +56,7 @@ func TestEachBudgetHasALabelOrAMetric(t *testing.T) {
 
 func TestEachFixedBudgetHasAMetricOrNeedsNone(t *testing.T) {
 	metrics := page(t, "reference/metrics.md")
-	_, section, _ := strings.Cut(page(t, "reference/limits.md"), "### Fixed budgets")
+	_, section, _ := strings.Cut(page(t, "design/budgets.md"), "## Fixed budgets")
 	section, _, _ = strings.Cut(section, "\n## ")
 	rows := regexp.MustCompile(`(?m)^\| (.*?) \|.*\| (.*) \|$`).FindAllStringSubmatch(section, -1)
 	for _, row := range rows[2:] {

@@ -52,7 +52,7 @@ var replicationBudgets = []Budget{
 	{
 		What: "steps for one pause, when a replica catches up or moves", Unit: Count, Follows: "half of the cores, from 1 to 8",
 		Value:    asInt64(Host.TransferSteps),
-		WhenFull: "The copy pauses.", Metric: "kafka_server_replicafetchermanager_maxlag",
+		WhenFull: "The replica pauses.", Metric: "kafka_server_replicafetchermanager_maxlag",
 	},
 	{
 		Name: "directory_appends", What: "records that wait for one log directory", Follows: "1/32 of the heap, at least 28 MiB",

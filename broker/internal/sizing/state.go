@@ -79,7 +79,7 @@ var stateBudgets = []Budget{
 	{
 		Name: "relay_cache", What: "memory for records that relay topics have read and will need again",
 		Follows: "1/32 of the heap, at least 64 MiB", Value: Host.RelayCacheBytes, HarmlessFor: catchUpDuration,
-		WhenFull: "They are read again, so copies take longer.",
+		WhenFull: "They are read again, so forwarding takes longer.",
 		Advice:   "Give the broker more memory, or spread the relay partitions over more brokers.",
 	},
 	{

@@ -76,13 +76,13 @@ var workBudgets = []Budget{
 	{
 		Name: "relay_decoders", What: "partitions of relay topics that hold decoded records at a time", Unit: Count,
 		Follows: "4 for each 4 cores and 768 MiB of heap", Value: asInt64(Host.Decoders), Waits: true, HarmlessFor: burstDuration,
-		WhenFull: "The copies of the other partitions come later.",
+		WhenFull: "The other partitions forward their records later.",
 		Advice:   "Spread the relay partitions over more brokers, or give the broker more cores and memory.",
 	},
 	{
 		Name: "relay_large_batches", What: "partitions of relay topics that hold more than 8 MiB of records at a time", Unit: Count,
 		Follows: "1 for each 2 cores and 768 MiB of heap", Value: asInt64(Host.LargeBatches), Waits: true, HarmlessFor: burstDuration,
-		WhenFull: "The copies of other such partitions come later.",
+		WhenFull: "Other such partitions forward their records later.",
 		Advice:   "Lower batch.size of the producers of relay topics, or give the broker more cores and memory.",
 	},
 	{

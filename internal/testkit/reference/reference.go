@@ -1,4 +1,4 @@
-// Package reference keeps the generated pages in docs/reference equal to the code.
+// Package reference keeps the generated pages of the manual equal to the code.
 package reference
 
 import (
@@ -20,10 +20,11 @@ const (
 // Check fails the test if the page docs/reference/NAME does not have this text.
 func Check(t testing.TB, name, text string) {
 	t.Helper()
-	compare(t, name, notice+text)
+	compare(t, "reference/"+name, notice+text)
 }
 
 // CheckPart is Check for a page that is written by hand, except for the lines between partBegin and partEnd.
+// name is the path below docs.
 func CheckPart(t testing.TB, name, text string) {
 	t.Helper()
 	page, err := os.ReadFile(pathOf(t, name))
@@ -33,13 +34,13 @@ func CheckPart(t testing.TB, name, text string) {
 	before, rest, _ := strings.Cut(string(page), partBegin)
 	_, after, found := strings.Cut(rest, partEnd)
 	if !found {
-		t.Fatalf("docs/reference/%s lacks %q or %q", name, partBegin, partEnd)
+		t.Fatalf("docs/%s lacks %q or %q", name, partBegin, partEnd)
 	}
 	compare(t, name, before+partBegin+text+partEnd+after)
 }
 
 func pathOf(t testing.TB, name string) string {
-	return filepath.Join(repository(t), "docs", "reference", name)
+	return filepath.Join(repository(t), "docs", name)
 }
 
 // compare fails the test if the page differs from want. If writeVariable is set, it writes want to the page instead.
@@ -58,7 +59,7 @@ func compare(t testing.TB, name, want string) {
 	}
 	if string(got) != want {
 		number, page, code := firstDifference(string(got), want)
-		t.Errorf("docs/reference/%s is out of date: run scripts/reference\nline %d is %q\nthe code gives %q", name, number, page, code)
+		t.Errorf("docs/%s is out of date: run scripts/reference\nline %d is %q\nthe code gives %q", name, number, page, code)
 	}
 }
 
