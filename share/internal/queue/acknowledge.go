@@ -31,9 +31,9 @@ func (q *Queue) Acknowledge(h Holder, acks []Ack, rules *Rules, now time.Duratio
 		}
 		for first := max(a.First, q.start); first <= a.Last; {
 			ackType, last := a.typeRun(first) // the offsets from first to last have the same type
-			spans := q.spansIn(first, last)
+			spans := q.spans.isolate(first, last)
 			for i := range spans {
-				q.markAck(&spans[i], ackType, rules, now)
+				spans[i].markAck(ackType, rules, now, &q.Counters)
 			}
 			mustWrite = mustWrite || ackType != Renew // locks are not stored, so a renewal needs no write
 			first = last + 1
@@ -66,7 +66,7 @@ func (q *Queue) checkHeld(h Holder, a Ack, rules *Rules) error {
 	}
 	// The holder's spans must cover the offsets without a gap.
 	offset := max(a.First, q.start)
-	for i := q.search(offset); offset <= a.Last; i++ {
+	for i := q.spans.search(offset); offset <= a.Last; i++ {
 		if i == len(q.spans) || q.spans[i].first > offset || !q.spans[i].isLockedBy(h) {
 			return apierror.New(kerr.InvalidRecordState,
 				"The member does not hold offset %d. It has not acquired the record, has acknowledged it before, or its lock has expired.", offset)
@@ -77,12 +77,12 @@ func (q *Queue) checkHeld(h Holder, a Ack, rules *Rules) error {
 }
 
 // markAck marks a span with an acknowledgement. Only a renewal takes effect at once.
-func (q *Queue) markAck(s *span, ackType byte, rules *Rules, now time.Duration) {
+func (s *span) markAck(ackType byte, rules *Rules, now time.Duration, counters *Counters) {
 	switch ackType {
 	case Renew:
 		s.due = now + rules.LockDuration
 		s.isTimedSessionLock = false // the client still knows the record, so a session lock may be extended again
-		q.Counters.Renewed += s.len()
+		counters.Renewed += s.len()
 		return
 	case Gap:
 		s.phaseWhenStored = archived
@@ -102,22 +102,22 @@ func (q *Queue) markAck(s *span, ackType byte, rules *Rules, now time.Duration) 
 }
 
 // applyAck carries out an acknowledgement that is stored.
-func (q *Queue) applyAck(s *span, rules *Rules) {
+func (s *span) applyAck(rules *Rules, writeBegan time.Duration, counters *Counters) {
 	switch s.ackType {
 	case Accept:
-		q.Counters.Accepted += s.len()
+		counters.Accepted += s.len()
 	case Release:
-		q.Counters.Released += s.len()
+		counters.Released += s.len()
 	case Reject:
-		q.Counters.Rejected += s.len()
+		counters.Rejected += s.len()
 	}
 	if s.phaseWhenStored == archived && s.ackType != Gap { // the record is given up without a dead letter
-		q.Counters.Discarded += s.len()
+		counters.Discarded += s.len()
 	}
 	cause := s.causeAfterAck()
 	s.spanState = spanState{phase: s.phaseWhenStored, deliveryCount: s.deliveryCount, deliverySize: s.deliverySize, cause: cause}
 	if s.phase == available {
-		s.retry(rules.Wait(s.deliveryCount), q.write.began) // the back-off before the next delivery counts from the start of the write
+		s.retry(rules.Wait(s.deliveryCount), writeBegan) // the back-off before the next delivery counts from the start of the write
 	}
 }
 

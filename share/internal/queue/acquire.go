@@ -47,7 +47,7 @@ func (q *Queue) Acquire(h Holder, ranges []LogRange, rules *Rules, now time.Dura
 			q.spans = append(q.spans, span{first: q.end, last: r.Last, spanState: spanState{phase: available}})
 			q.end = r.Last + 1
 		}
-		spans := q.spansIn(r.First, r.Last)
+		spans := q.spans.isolate(r.First, r.Last)
 		for i := range spans {
 			s := &spans[i]
 			switch {
@@ -55,7 +55,7 @@ func (q *Queue) Acquire(h Holder, ranges []LogRange, rules *Rules, now time.Dura
 			case r.Skip:
 				s.finish(archived)
 			case r.Expired:
-				q.endDeliveries(s, state.TTLExpired, rules) // the records get dead letters, or are discarded
+				s.endDeliveries(state.TTLExpired, rules, &q.Counters) // the records get dead letters, or are discarded
 				q.Counters.Expired += s.len()
 			default:
 				s.phase = acquired
@@ -75,10 +75,4 @@ func (q *Queue) Acquire(h Holder, ranges []LogRange, rules *Rules, now time.Dura
 	}
 	q.normalize(rules)
 	return deliveries
-}
-
-// endUndeliverable is Acquire for ranges that all have Skip or Expired. It locks nothing, and so needs no holder.
-func (q *Queue) endUndeliverable(ranges []LogRange, rules *Rules, now time.Duration) {
-	const noHolder = 0
-	q.Acquire(noHolder, ranges, rules, now)
 }

@@ -30,7 +30,7 @@ func (q *Queue) DeadLetters(limit int) (letters []DeadLetter) {
 // they were dropped.
 func (q *Queue) Archive(offsets []int64, written bool, rules *Rules) {
 	for _, offset := range offsets {
-		spans := q.spansIn(offset, offset)
+		spans := q.spans.isolate(offset, offset)
 		if len(spans) == 0 || spans[0].phase != archiving {
 			continue
 		}

@@ -32,7 +32,7 @@ func (q *Queue) Expire(rules *Rules, now time.Duration) {
 		case isLocked && lastsWithSession:
 			s.due = now + rules.LockDuration
 		case isLocked:
-			q.releaseLock(s, rules, now)
+			s.releaseLock(rules, now, &q.Counters)
 		}
 	}
 	q.normalize(rules)
@@ -40,11 +40,11 @@ func (q *Queue) Expire(rules *Rules, now time.Duration) {
 
 // releaseLock ends a lock without an acknowledgement, because it has expired or its session has ended. Only an expired
 // lock causes a back-off.
-func (q *Queue) releaseLock(s *span, rules *Rules, now time.Duration) {
+func (s *span) releaseLock(rules *Rules, now time.Duration, counters *Counters) {
 	var wait time.Duration
 	cause := state.DeliveryLimit // what the dead letter gives as its cause, if there is no further delivery
 	if s.holder != 0 {           // the session still exists, so the lock has expired
-		q.Counters.TimedOut += s.len()
+		counters.TimedOut += s.len()
 		wait = rules.Wait(s.deliveryCount)
 		cause = state.LockExpired
 	}
@@ -54,7 +54,7 @@ func (q *Queue) releaseLock(s *span, rules *Rules, now time.Duration) {
 		s.dirty = true
 		return
 	}
-	q.endDeliveries(s, cause, rules)
+	s.endDeliveries(cause, rules, counters)
 }
 
 // EndSession releases the records of a holder, without a back-off. A record whose acknowledgement is not stored yet is
@@ -106,10 +106,10 @@ func (s *span) finish(p phase) {
 
 // endDeliveries gives up the records of a span. They get dead letters, or are discarded if the group has no dead letter
 // topic.
-func (q *Queue) endDeliveries(s *span, cause state.Cause, rules *Rules) {
+func (s *span) endDeliveries(cause state.Cause, rules *Rules, counters *Counters) {
 	s.finish(archivePhase(rules))
 	if s.phase == archived {
-		q.Counters.Discarded += s.len()
+		counters.Discarded += s.len()
 	} else {
 		s.cause = cause
 	}

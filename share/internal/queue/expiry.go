@@ -81,7 +81,8 @@ func lowestOffsets(ranges []Range, limit, upTo int64) []Range {
 // as Skip if the log has nothing to deliver there.
 func (q *Queue) ExpireRecords(ranges []LogRange, rules *Rules, now time.Duration) {
 	q.moveFromBacklogToSpans(ranges)
-	q.endUndeliverable(ranges, rules, now)
+	const noHolder = 0 // Acquire locks nothing, because all ranges are undeliverable
+	q.Acquire(noHolder, ranges, rules, now)
 }
 
 // moveFromBacklogToSpans turns the backlog's records in ranges into available spans.

@@ -77,7 +77,7 @@ func eachTypeRun(acks []Ack, f func(r Range, ackType byte)) {
 
 // eachIn calls f with a copy of each span in r that the holder has not acknowledged. The copy is shortened to r.
 func (l Locks) eachIn(r Range, f func(span)) {
-	for _, s := range l.q.spans[l.q.search(r.First):] {
+	for _, s := range l.q.spans[l.q.spans.search(r.First):] {
 		if s.first > r.Last {
 			return
 		}
@@ -97,8 +97,8 @@ func (l Locks) eachIn(r Range, f func(span)) {
 // stop, it passes that record as failedOffset (abandoned.go).
 func (l Locks) GiveBack(failedOffset int64, rules *Rules) {
 	// Give the failed record a span of its own.
-	l.q.splitAt(failedOffset)
-	l.q.splitAt(failedOffset + 1)
+	l.q.spans.splitAt(failedOffset)
+	l.q.spans.splitAt(failedOffset + 1)
 	l.change(rules, func(s *span) {
 		if s.first != failedOffset {
 			s.deliveryCount--

@@ -43,7 +43,7 @@ func (l Locks) Count() (records int64) {
 
 // DeliveredAt returns when the holder has acquired the record at an offset, or Never if it does not hold that record.
 func (l Locks) DeliveredAt(offset int64) time.Duration {
-	if s := l.q.spanAt(offset); s != nil && s.isLockedBy(l.holder) {
+	if s := l.q.spans.at(offset); s != nil && s.isLockedBy(l.holder) {
 		return s.acquiredAt
 	}
 	return Never

@@ -16,7 +16,7 @@ func (q *Queue) FollowLogStart(logStart int64, rules *Rules) (lost int64) {
 			q.Keys().finishKeys(e.first, e.last(), rules) // lets the next record of each of their keys go ahead
 		}
 	})
-	spans := q.spansIn(q.start, logStart-1)
+	spans := q.spans.isolate(q.start, logStart-1)
 	for i := range spans {
 		if s := &spans[i]; s.phase == available || s.phase == waiting {
 			s.finish(archived)

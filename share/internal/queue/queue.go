@@ -31,9 +31,9 @@ type Queue struct {
 	Gaps record.Gaps
 
 	start, end int64
-	spans      []span  // the records in flight, as sorted, disjoint ranges; a finished range stays until it is stored
-	backlog    backlog // the records that wait for a retry
-	order      *order  // nil unless the queue keeps the order of each key
+	spans      spanList // the records in flight; a finished range stays until it is stored
+	backlog    backlog  // the records that wait for a retry
+	order      *order   // nil unless the queue keeps the order of each key
 
 	// A change collects records in these two buffers. It ends with a call of normalize, which moves them to q.spans.
 	added     []span            // new spans in any order, such as those of records that have left the backlog

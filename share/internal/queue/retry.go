@@ -31,10 +31,10 @@ func jitter(offset int64, maxJitter time.Duration) time.Duration {
 	return time.Duration(fraction * float64(maxJitter)).Truncate(time.Millisecond)
 }
 
-// maxJitterOf returns the bound for the jitter of a span's records. It is 0 if they have no back-off left.
-func (q *Queue) maxJitterOf(s *span, rules *Rules) time.Duration {
+// maxJitter returns the bound for the jitter of a span's records. It is 0 if they have no back-off left.
+func (s *span) maxJitter(rules *Rules, now time.Duration) time.Duration {
 	maxJitter := rules.Wait(s.deliveryCount) / jitterDivisor
-	isOverdue := s.due+maxJitter <= q.now
+	isOverdue := s.due+maxJitter <= now
 	if s.phase != waiting || isOverdue {
 		return 0
 	}
@@ -43,7 +43,7 @@ func (q *Queue) maxJitterOf(s *span, rules *Rules) time.Duration {
 
 // moveToBacklog adds the records of a span to the backlog. If they wait for a back-off, each record gets its own jitter.
 func (q *Queue) moveToBacklog(s *span, rules *Rules) {
-	maxJitter := q.maxJitterOf(s, rules)
+	maxJitter := s.maxJitter(rules, q.now)
 	// An entry has one due time. Without a jitter all records share an entry, and with a jitter each needs its own.
 	recordsPerEntry := int64(math.MaxInt32)
 	if maxJitter >= time.Millisecond { // a shorter jitter is rounded down to 0

@@ -21,11 +21,11 @@ func (q *Queue) letRefusedLocksExpire(h Holder, acks []Ack, rules *Rules, now ti
 		return
 	}
 	for _, a := range acks {
-		for i := q.search(a.First); i < len(q.spans) && q.spans[i].first <= a.Last; i++ {
+		for i := q.spans.search(a.First); i < len(q.spans) && q.spans[i].first <= a.Last; i++ {
 			if !q.spans[i].isLockedBy(h) {
 				continue
 			}
-			runIndex, ackType := q.splitOffTypeRun(i, a)
+			runIndex, ackType := q.spans.splitOffTypeRun(i, a)
 			if ackType != Renew {
 				q.spans[runIndex].makeTimed(rules, now)
 			}
@@ -35,14 +35,14 @@ func (q *Queue) letRefusedLocksExpire(h Holder, acks []Ack, rules *Rules, now ti
 	q.normalize(rules)
 }
 
-// splitOffTypeRun finds the first run of offsets in q.spans[i] that have the same type in ack, and makes it a span of its own. It returns
+// splitOffTypeRun finds the first run of offsets in span i that have the same type in ack, and makes it a span of its own. It returns
 // the index of that span, and the type. For example, the span 0-9 and an Ack that accepts 3-5 and renews 6-7 give the spans 0-2, 3-5
 // and 6-9, and the result is that of 3-5.
-func (q *Queue) splitOffTypeRun(i int, ack Ack) (index int, ackType byte) {
-	first := max(ack.First, q.spans[i].first)
-	ack.Last = min(ack.Last, q.spans[i].last) // the run ends with the span at the latest
+func (l *spanList) splitOffTypeRun(i int, ack Ack) (index int, ackType byte) {
+	first := max(ack.First, (*l)[i].first)
+	ack.Last = min(ack.Last, (*l)[i].last) // the run ends with the span at the latest
 	ackType, last := ack.typeRun(first)
-	index = q.splitAt(first)
-	q.splitAt(last + 1)
+	index = l.splitAt(first)
+	l.splitAt(last + 1)
 	return index, ackType
 }

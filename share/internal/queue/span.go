@@ -77,36 +77,41 @@ func (s *span) len() int64 { return s.last - s.first + 1 }
 // isStored reports whether the share coordinator has the last change of a span.
 func (s *span) isStored() bool { return !s.dirty && !s.changeInFlight }
 
+// spanList has sorted, disjoint spans.
+type spanList []span
+
 // search returns the index of the first span that ends at offset or later.
-func (q *Queue) search(offset int64) int {
-	return sort.Search(len(q.spans), func(i int) bool { return q.spans[i].last >= offset })
+func (l spanList) search(offset int64) int {
+	return sort.Search(len(l), func(i int) bool { return l[i].last >= offset })
 }
 
-// spanAt returns the span that has an offset, or nil.
-func (q *Queue) spanAt(offset int64) *span {
-	i := q.search(offset)
-	if i == len(q.spans) || q.spans[i].first > offset {
+// at returns the span that has an offset, or nil.
+func (l spanList) at(offset int64) *span {
+	i := l.search(offset)
+	if i == len(l) || l[i].first > offset {
 		return nil
 	}
-	return &q.spans[i]
+	return &l[i]
 }
 
 // splitAt divides the span that has both offset-1 and offset, if there is one. It returns the index of the first span
 // that begins at offset or later.
-func (q *Queue) splitAt(offset int64) int {
-	i := q.search(offset)
-	if i == len(q.spans) || q.spans[i].first >= offset {
+func (l *spanList) splitAt(offset int64) int {
+	spans := *l
+	i := spans.search(offset)
+	if i == len(spans) || spans[i].first >= offset {
 		return i
 	}
-	q.spans = slices.Insert(q.spans, i, q.spans[i])
-	q.spans[i].last = offset - 1
-	q.spans[i+1].first = offset
+	spans = slices.Insert(spans, i, spans[i])
+	spans[i].last = offset - 1
+	spans[i+1].first = offset
+	*l = spans
 	return i + 1
 }
 
-// spansIn returns the spans from offset first to offset last. It splits a span that lies only partly in that range.
-func (q *Queue) spansIn(first, last int64) []span {
-	from := q.splitAt(first)
-	to := q.splitAt(last + 1)
-	return q.spans[from:to]
+// isolate returns the spans from offset first to offset last. It splits a span that lies only partly in that range.
+func (l *spanList) isolate(first, last int64) []span {
+	from := l.splitAt(first)
+	to := l.splitAt(last + 1)
+	return (*l)[from:to]
 }

@@ -85,7 +85,7 @@ func (k Keys) EndSuccessors(nextRecords, undeliverableSuccessors []LogRange, rul
 			if undeliverableSuccessors[i].Skip { // the offset has no record, so it needs no dead letter
 				s.finish(archived)
 			} else {
-				q.endDeliveries(&s, state.TTLExpired, rules)
+				s.endDeliveries(state.TTLExpired, rules, &q.Counters)
 				q.Counters.Expired++
 			}
 			q.order.index.markEndedEarly(r)
@@ -113,7 +113,7 @@ func (k Keys) eachUndeliverableFirstOfKey(nextRecords []LogRange, visit func(fir
 
 // hasEnded reports whether the record at an offset has a span, and is given up. It may still wait for its dead letter.
 func (k Keys) hasEnded(offset int64) bool {
-	s := k.q.spanAt(offset)
+	s := k.q.spans.at(offset)
 	return s != nil && (s.phase == archiving || s.phase == archived)
 }
 

@@ -156,7 +156,7 @@ func (q *Queue) EndWrite(succeeded bool, rules *Rules, now time.Duration) {
 			continue
 		}
 		if succeeded {
-			q.applyAck(s, rules)
+			s.applyAck(rules, q.write.began, &q.Counters)
 		} else {
 			s.ackStage = noAck
 			s.ackType = 0
