@@ -53,7 +53,16 @@ func (m *Machine[F, A]) TakeEffects(e *Effects[F, A]) {
 	m.effects = Effects[F, A]{TickAt: queue.Never}
 }
 
-func (m *Machine[F, A]) tickAt(at time.Duration) { m.effects.TickAt = min(m.effects.TickAt, at) }
+func (e *Effects[F, A]) tickAt(at time.Duration) { e.TickAt = min(e.TickAt, at) }
+
+// respond gives acknowledgements their result. All calls within one event must pass the same err.
+func (e *Effects[F, A]) respond(acks []A, err error) {
+	if len(acks) == 0 {
+		return
+	}
+	e.Acks = append(acks, e.Acks...) // usually e.Acks is still empty, so this copies nothing
+	e.AckErr = err
+}
 
 func (m *Machine[F, A]) setBytes(n int64) {
 	m.effects.MemoryChange += n - m.bytes

@@ -78,7 +78,7 @@ func (m *Machine[F, A]) CheckDone(t Token[A], err error, in Input) {
 		}
 	case t.checkReason == leaseEnded: // without a back-off, the waiting fetch would start the next check at once
 		m.lease.backoffUntil = in.Now + RetryPause
-		m.tickAt(m.lease.backoffUntil)
+		m.effects.tickAt(m.lease.backoffUntil)
 		return
 	}
 	// No fetch could acquire records during the check, so wake the waiting fetches. Step does that, except for the fetches that wait
@@ -92,7 +92,7 @@ func (m *Machine[F, A]) endCheckBackoff(now time.Duration) {
 	switch {
 	case m.lease.backoffUntil == 0:
 	case now < m.lease.backoffUntil:
-		m.tickAt(m.lease.backoffUntil)
+		m.effects.tickAt(m.lease.backoffUntil)
 	default:
 		m.lease.backoffUntil = 0
 		m.retryMinBytesFetches()

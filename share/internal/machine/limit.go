@@ -41,7 +41,7 @@ func (m *Machine[F, A]) checkRoom(now time.Duration) {
 		return
 	}
 	if now < m.limits.checkAfter {
-		m.tickAt(m.limits.checkAfter)
+		m.effects.tickAt(m.limits.checkAfter)
 		return
 	}
 	m.limits.checkAfter = now + RetryPause

@@ -1,6 +1,10 @@
 package machine
 
-import "time"
+import (
+	"time"
+
+	"github.com/gracchus-mq/gracchus/share/internal/queue"
+)
 
 // This file handles lost records: those that retention or DeleteRecords removes from the log before the share group is done
 // with them.
@@ -22,26 +26,25 @@ func (l *losses) take() int64 {
 	return n
 }
 
+// takeDue is like take if a log line is allowed now. If the previous line is too recent, retryAt says when to ask again.
+func (l *losses) takeDue(now time.Duration) (lost int64, retryAt time.Duration) {
+	switch {
+	case l.unlogged == 0:
+		return 0, queue.Never
+	case now < l.logAfter:
+		return 0, l.logAfter
+	}
+	l.logAfter = now + LossLogInterval
+	return l.take(), queue.Never
+}
+
 // followLogStart makes the queue give up the records below the log start offset. If that loses records, it asks for a tick at
-// which reportLosses can report them.
+// which they can be logged.
 func (m *Machine[F, A]) followLogStart(in Input) {
 	n := m.queue.FollowLogStart(in.LogStart, in.Rules)
 	if n > 0 {
 		m.losses.last = in.Now
 		m.losses.unlogged += n
-		m.tickAt(m.losses.logAfter)
-	}
-}
-
-// reportLosses asks for a log line about the lost records. If the previous line is too recent, it asks for a tick at the time
-// when the next one is allowed.
-func (m *Machine[F, A]) reportLosses(now time.Duration) {
-	switch {
-	case m.losses.unlogged == 0:
-	case now < m.losses.logAfter:
-		m.tickAt(m.losses.logAfter)
-	default:
-		m.effects.Lost += m.losses.take()
-		m.losses.logAfter = now + LossLogInterval
+		m.effects.tickAt(m.losses.logAfter)
 	}
 }

@@ -54,16 +54,18 @@ func (m *Machine[F, A]) Step(in Input) {
 	m.startDeadLetters()
 	m.startWrite(in)
 	m.checkRoom(in.Now)
-	m.tickAt(m.queue.Deadline())
+	m.effects.tickAt(m.queue.Deadline())
 	if m.sessions == 0 {
-		m.tickAt(m.unusedSince + KeepUnused)
+		m.effects.tickAt(m.unusedSince + KeepUnused)
 	}
 }
 
 // Tick is the timer's event. It ends what has expired: acquisition locks, the back-offs of failed records, and the back-off after a
 // failed renewal of the lease. It closes an idle share-partition that has had no session for KeepUnused.
 func (m *Machine[F, A]) Tick(in Input) {
-	m.reportLosses(in.Now)
+	lost, retryAt := m.losses.takeDue(in.Now)
+	m.effects.Lost += lost
+	m.effects.tickAt(retryAt)
 	m.endCheckBackoff(in.Now)
 	if m.queue == nil {
 		return
@@ -93,7 +95,7 @@ func (m *Machine[F, A]) Close(err error) {
 
 // dropQueue forgets the queue. The acknowledgements that wait for the next write get err.
 func (m *Machine[F, A]) dropQueue(err error) {
-	m.respond(m.store.takeAcks(), err)
+	m.effects.respond(m.store.takeAcks(), err)
 	m.setBytes(0)
 	m.queue = nil
 	m.generation++

@@ -138,7 +138,7 @@ func (m *Machine[F, A]) startWrite(in Input) {
 		return
 	}
 	if len(m.store.acks) == 0 && now < m.store.writeAfter {
-		m.tickAt(m.store.writeAfter)
+		m.effects.tickAt(m.store.writeAfter)
 		return
 	}
 	r := m.request(OpWrite, now)
@@ -159,10 +159,10 @@ func (m *Machine[F, A]) WriteDone(t Token[A], err error, in Input) {
 	case err == nil:
 		m.store.writeAfter = 0
 		m.lease.renew(t.Start, in.Now)
-		m.respond(t.acks, nil)
+		m.effects.respond(t.acks, nil)
 	case state.Stale(err):
 		m.store.writeAfter = in.Now + RetryPause
-		m.respond(t.acks, errReplaced)
+		m.effects.respond(t.acks, errReplaced)
 		if isCurrent {
 			m.Reload(in)
 		}
@@ -172,17 +172,7 @@ func (m *Machine[F, A]) WriteDone(t Token[A], err error, in Input) {
 		}
 		m.store.writeAfter = in.Now + RetryPause
 		notStored := apierror.New(kerr.KafkaStorageError, "The share coordinator has not stored the acknowledgement (%v). Send it again.", err)
-		m.respond(t.acks, notStored)
+		m.effects.respond(t.acks, notStored)
 	}
 	m.Step(in)
-}
-
-// respond gives acknowledgements their result. All calls within one event must pass the same err.
-func (m *Machine[F, A]) respond(acks []A, err error) {
-	if len(acks) == 0 {
-		return
-	}
-	// Usually m.effects.Acks is still empty, so appending it to acks copies nothing.
-	m.effects.Acks = append(acks, m.effects.Acks...)
-	m.effects.AckErr = err
 }
