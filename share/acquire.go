@@ -2,6 +2,7 @@ package share
 
 import (
 	"errors"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -13,10 +14,24 @@ import (
 // This file acquires records for a fetch from one share-partition. An attempt has three stages:
 //
 //  1. beginAcquire asks the share-partition's state machine which offsets are available. The answer is a "lookup".
-//  2. p.reader reads what the log has at these offsets: records to deliver, expired records, or gaps.
+//  2. The logReader reads what the log has at these offsets: records to deliver, expired records, or gaps.
 //  3. endAcquire passes that to the state machine, which locks the records for the member.
 //
 // If the lease has expired, beginAcquire requests a renewal, and returns no offsets.
+
+// finder finds in the log what the state machine of a share-partition asks for: records to acquire, their keys, and the records that
+// have expired or were removed.
+type finder struct {
+	*source
+	events *partition // takes the events of events_records.go
+	memory *memory
+
+	// mu admits one lookup at a time. Acknowledgements do not take it, so they never wait for a read of the log.
+	mu           sync.Mutex
+	rangeBuffer  []queue.Range // a buffer that each acquisition reuses
+	reader       logReader
+	downloadWait downloadWait // whether a read waits for tiered storage
+}
 
 // recordFilter says which of the available records a fetch accepts.
 type recordFilter int8
@@ -57,44 +72,44 @@ type acquisition struct {
 	needsStep bool // the share-partition has changed, so partition.step must start the work that is now due
 }
 
-func (p *partition) acquire(s *session, limits *acquireLimits, got *acquisition) {
-	got.PartitionID = p.id()
-	p.acquiring.Lock()
-	nextChangeNumber := p.downloadWait.beforeRead() // the read may start a download from tiered storage, whose end must not be missed
+func (f *finder) acquire(s *session, limits *acquireLimits, got *acquisition) {
+	got.PartitionID = f.id()
+	f.mu.Lock()
+	nextChangeNumber := f.downloadWait.beforeRead() // the read may start a download from tiered storage, whose end must not be missed
 	for {
-		again, err := p.acquireOnce(s, limits, got)
+		again, err := f.acquireOnce(s, limits, got)
 		got.Err = err
 		if !again {
 			break
 		}
 		got.needsStep = true
 	}
-	awaitsDownload := p.downloadWait.afterRead(nextChangeNumber, got.Err)
+	awaitsDownload := f.downloadWait.afterRead(nextChangeNumber, got.Err)
 	if awaitsDownload {
 		got.Err = nil // the records must first come from tiered storage, and the fetch waits as if there were none
 	}
-	p.acquiring.Unlock()
+	f.mu.Unlock()
 	if got.needsStep {
-		p.step()
+		f.events.step()
 	}
 	if len(got.Deliveries) > 0 {
-		p.leadership.Partition().CountSent(got.Bytes(), replica.Consumer)
+		f.leadership.Partition().CountSent(got.Bytes(), replica.Consumer)
 	}
 }
 
 // acquireOnce asks the state machine for offsets, looks them up in the log, and acquires the records that are there.
 // again is true if it has got no records, but another attempt may get some.
-func (p *partition) acquireOnce(s *session, limits *acquireLimits, got *acquisition) (again bool, err error) {
+func (f *finder) acquireOnce(s *session, limits *acquireLimits, got *acquisition) (again bool, err error) {
 	if s.closed.Load() {
-		return false, p.closeErr() // nil, unless the share-partition has closed too
+		return false, f.events.closeErr() // nil, unless the share-partition has closed too
 	}
 	queueLimits := queue.Limits{
 		MaxRecords:     limits.records,
 		NoLastDelivery: limits.filter == skipLastDeliveries,
 		Extra:          limits.filter == onlyExtraDelivery,
 	}
-	lookup, rules, err := p.beginAcquire(queueLimits, got) // lookup has the offsets to read, and rules the group's settings
-	got.needsStep = got.needsStep || lookup.NeedsStep      // also after an error
+	lookup, rules, err := f.events.beginAcquire(queueLimits, f.rangeBuffer[:0], got)
+	got.needsStep = got.needsStep || lookup.NeedsStep // also after an error
 	if err != nil {
 		return false, err
 	}
@@ -102,7 +117,7 @@ func (p *partition) acquireOnce(s *session, limits *acquireLimits, got *acquisit
 	got.renewsLease = got.renewsLease || lookup.RenewsLease
 	switch {
 	case lookup.NeedsKeys:
-		if err := p.addKeys(&lookup, rules); err != nil {
+		if err := f.addKeys(&lookup, rules); err != nil {
 			return false, err
 		}
 		return true, nil // the next attempt can choose
@@ -111,20 +126,20 @@ func (p *partition) acquireOnce(s *session, limits *acquireLimits, got *acquisit
 	case len(lookup.Ranges) == 0:
 		return false, nil
 	}
-	p.rangeBuffer = lookup.Ranges // keeps the memory for the next acquisition
-	return p.readAndLock(s, &lookup, limits, rules, got)
+	f.rangeBuffer = lookup.Ranges // keeps the memory for the next acquisition
+	return f.readAndLock(s, &lookup, limits, rules, got)
 }
 
 // readAndLock looks up the offsets of lookup in the log, and locks the records that are there for the session. Its results are those of
 // acquireOnce.
-func (p *partition) readAndLock(
+func (f *finder) readAndLock(
 	s *session, lookup *machine.Lookup, limits *acquireLimits, rules *queue.Rules, got *acquisition,
 ) (again bool, err error) {
-	log, err := p.leadership.Log()
+	log, err := f.leadership.Log()
 	if err != nil {
 		return false, err
 	}
-	selected, batches, err := p.reader.read(log, lookup, limits, rules)
+	selected, batches, err := f.reader.read(log, lookup, limits, rules)
 	found := &selected.Found
 	madeProgress := len(found.Ranges) > 0 // also true if there were only gaps or expired records
 	hasRecords := selected.recordCount > 0
@@ -141,9 +156,9 @@ func (p *partition) readAndLock(
 	}
 	// The read may have found records that cannot be delivered, such as expired ones. In an ordered queue, findSuccessors adds
 	// their successors that cannot be delivered either, so that they are all finished at once.
-	p.findSuccessors(log, lookup, found, rules)
+	f.findSuccessors(log, lookup, found, rules)
 
-	got.Deliveries = p.endAcquire(s, lookup, found)
+	got.Deliveries = f.events.endAcquire(s, lookup, found)
 	got.Records = batches
 	if len(got.Deliveries) == 0 {
 		got.Release()

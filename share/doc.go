@@ -48,6 +48,5 @@
 // compaction. Requests, timers and the callbacks of writes do its work. The Manager has two periodic checks. One lets
 // members keep their records during long jobs (long_jobs.go). The other serves queues that nobody fetches from (unattended.go).
 //
-// Locks are taken in this order: session.mu, partition.acquiring, partition.mu. Of these, only partition.acquiring is
-// held while the log is read.
+// Locks are taken in this order: session.mu, finder.mu, partition.mu. Of these, only finder.mu is held while the log is read.
 package share

@@ -13,7 +13,7 @@ import (
 // returns any further work as a function for the replica to call afterwards. nil means that there is none.
 func (p *partition) Changed(uint32, bool) func() {
 	// The change may be the end of a download from tiered storage, so the next read may succeed.
-	p.downloadWait.partitionChanged()
+	p.finder.downloadWait.partitionChanged()
 	if _, err := p.leadership.Log(); err != nil {
 		return p.checkLeadership
 	}

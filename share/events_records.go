@@ -8,16 +8,15 @@ import (
 // This file passes the events about records to the state machine of a share-partition.
 //
 // The log is never read while p.mu is held. Work with the log therefore takes a pair of events. The method beginX returns a
-// machine.Lookup with the offsets to look up. The caller reads the log, and passes what it has found to endX.
+// machine.Lookup with the offsets to look up. The finder reads the log, and passes what it has found to endX.
 
-// beginAcquire returns the offsets that a fetch could get. got collects the fetch's result. beginAcquire sets only its field
-// awaitsCoordinator, which is true if deliveries wait for a response of the share coordinator.
-// The caller holds p.acquiring, which admits one acquisition at a time and guards the buffer p.rangeBuffer.
-func (p *partition) beginAcquire(limits queue.Limits, got *acquisition) (machine.Lookup, *queue.Rules, error) {
+// beginAcquire returns the offsets that a fetch could get, appended to scratch. In got, it sets only awaitsCoordinator.
+// The caller holds finder.mu, which admits one acquisition at a time.
+func (p *partition) beginAcquire(limits queue.Limits, scratch []Range, got *acquisition) (machine.Lookup, *queue.Rules, error) {
 	p.mu.Lock()
 	defer p.unlockAndRunEffects()
 	in := p.input()
-	lookup, err := p.machine.BeginAcquire(limits, p.rangeBuffer[:0], in)
+	lookup, err := p.machine.BeginAcquire(limits, scratch, in)
 	got.awaitsCoordinator = p.machine.AwaitsCoordinator(in.Now)
 	return lookup, in.Rules, err
 }

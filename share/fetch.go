@@ -140,7 +140,7 @@ func (f *fetch) acquire(p *partition, limits *Limits, filter recordFilter) (awai
 		filter:          filter,
 	}
 	var got acquisition
-	p.acquire(f.session, &remaining, &got)
+	p.finder.acquire(f.session, &remaining, &got)
 	f.withheld = f.withheld || got.withheld
 	f.renewsLease = f.renewsLease || got.renewsLease
 	if got.Err == nil && len(got.Deliveries) == 0 {

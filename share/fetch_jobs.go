@@ -48,4 +48,4 @@ func (f *fetch) acquireJobs() {
 }
 
 // waitsBriefly reports whether a share-partition has recently begun to wait for tiered storage or for the share coordinator.
-func waitsBriefly(p *partition) bool { return p.downloadWait.isShort() || p.awaitsCoordinator() }
+func waitsBriefly(p *partition) bool { return p.finder.downloadWait.isShort() || p.awaitsCoordinator() }

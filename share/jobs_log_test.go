@@ -114,7 +114,7 @@ func TestLongKeyHoldsUpNoOtherKey(t *testing.T) {
 		w := f.worker()
 		w.limits.MaxRecords = 1
 		w.fetch("0-0×1")
-		f.m.all()[0].readKeysAhead()
+		f.m.all()[0].finder.readKeysAhead()
 		w.fetch("50000-50000×1")
 		f.elect(2)
 		if n := f.m.batches.Bytes(); n != 0 {

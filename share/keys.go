@@ -20,25 +20,25 @@ const (
 	minKeys         = 16
 )
 
-// addKeys reads the keys from lookup.KeysFrom on, and passes them to the state machine. The caller holds the mutex p.acquiring,
-// and must call p.step later, which starts the work that the new keys have made due.
-func (p *partition) addKeys(lookup *machine.Lookup, rules *queue.Rules) error {
-	log, err := p.leadership.Log()
+// addKeys reads the keys from lookup.KeysFrom on, and passes them to the state machine. The caller holds f.mu,
+// and must call partition.step later, which starts the work that the new keys have made due.
+func (f *finder) addKeys(lookup *machine.Lookup, rules *queue.Rules) error {
+	log, err := f.leadership.Log()
 	if err != nil {
 		return err
 	}
 	k := keyRunsPool.Get().(*keyRuns)
 	defer keyRunsPool.Put(k)
-	maxKeys := max(p.manager.memory.Left()/freeBytesPerKey, minKeys)
+	maxKeys := max(f.memory.Left()/freeBytesPerKey, minKeys)
 	*k = keyRuns{runs: k.runs[:0], hashes: k.hashes[:0], next: lookup.KeysFrom, maxKeys: maxKeys}
-	err = p.reader.readKeys(log, lookup, rules, k)
+	err = f.reader.readKeys(log, lookup, rules, k)
 	if err != nil && len(k.runs) == 0 { // if some keys were read, use them; the next read meets the error again
 		if errors.Is(err, kerr.OffsetOutOfRange) && log.StartOffset() > lookup.KeysFrom {
 			return nil // retention has just deleted the records
 		}
 		return err
 	}
-	p.endKeyRead(lookup, k.runs)
+	f.events.endKeyRead(lookup, k.runs)
 	return nil
 }
 
@@ -47,35 +47,35 @@ const keysAhead = 20_000
 
 // readKeysAhead reads the keys of roughly the next keysAhead undelivered records, so that a report can show which keys block the
 // most records. readKeysAhead does nothing in a queue without order, and leaves errors to the next fetch.
-func (p *partition) readKeysAhead() {
+func (f *finder) readKeysAhead() {
 	hasNewKeys := false
 	// The loop normally ends when the queue wants no more keys. maxReads ends it if the reads find few records.
 	const maxReads = 2 * keysAhead / queue.KeysPerRead
 	for range maxReads {
-		if !p.manager.memory.isPlentiful() {
+		if !f.memory.isPlentiful() {
 			break
 		}
-		ok := p.readNextKeys()
+		ok := f.readNextKeys()
 		if !ok {
 			break
 		}
 		hasNewKeys = true
 	}
 	if hasNewKeys {
-		p.step()
+		f.events.step()
 	}
 }
 
 // readNextKeys reads the keys of the next records. It returns false if the queue wants no more keys, or after an error.
-func (p *partition) readNextKeys() (ok bool) {
-	p.acquiring.Lock()
-	defer p.acquiring.Unlock()
-	lookup, rules := p.beginKeyRead(keysAhead)
+func (f *finder) readNextKeys() (ok bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	lookup, rules := f.events.beginKeyRead(keysAhead)
 	if !lookup.NeedsKeys {
 		return false
 	}
-	nextChangeNumber := p.downloadWait.beforeRead() // the read may start a download from tiered storage, whose end must not be missed
-	err := p.addKeys(&lookup, rules)
-	p.downloadWait.afterRead(nextChangeNumber, err)
+	nextChangeNumber := f.downloadWait.beforeRead() // the read may start a download from tiered storage, whose end must not be missed
+	err := f.addKeys(&lookup, rules)
+	f.downloadWait.afterRead(nextChangeNumber, err)
 	return err == nil
 }

@@ -76,7 +76,7 @@ func TestPeekLeavesMemoryForWorkers(t *testing.T) {
 		f.worker().fetch("0-999×1")
 		f.m.memory.Add(f.m.memory.Limit / 2)
 		before := f.m.memory.Used()
-		f.m.all()[0].readKeysAhead()
+		f.m.all()[0].finder.readKeysAhead()
 		if grown := f.m.memory.Used() - before; grown > 0 {
 			f.Errorf("the state has grown by %d bytes", grown)
 		}

@@ -54,15 +54,9 @@ type partition struct {
 	closed  atomic.Pointer[error] // why the share-partition has closed
 	awaited atomic.Bool           // fetches wait for records
 
-	// This mutex lets one fetch at a time acquire records. Acknowledgements do not take it, so they never wait for a read of the log.
-	acquiring    sync.Mutex
-	rangeBuffer  []queue.Range // a buffer that each acquisition reuses
-	reader       logReader
-	downloadWait downloadWait // whether a read waits for tiered storage
-
-	isExpiring      atomic.Bool     // a goroutine (expireAll) is ending the expired records
-	compaction      compactionCheck // the search for records that compaction has removed
-	deadLetterTopic checkedTopic    // belongs to the dead letter writer
+	finder          finder
+	sweeper         sweeper
+	deadLetterTopic checkedTopic // belongs to the dead letter writer
 
 	mu      sync.Mutex // each event takes it, and releases it with unlockAndRunEffects
 	machine stateMachine
@@ -82,8 +76,10 @@ func newPartition(m *Manager, key state.Key, l replica.Leadership) *partition {
 	}
 	p.ctx, p.cancel = context.WithCancel(m.ctx)
 	p.wakeFunc = p.wake
-	p.reader.scanner.partition = l.Partition()
-	p.reader.decoder = batchDecoder{source: &p.source, cache: m.batches}
+	p.finder = finder{source: &p.source, events: p, memory: &m.memory}
+	p.finder.reader.scanner.partition = l.Partition()
+	p.finder.reader.decoder = batchDecoder{source: &p.source, cache: m.batches}
+	p.sweeper = sweeper{source: &p.source, ctx: p.ctx, manager: m, finder: &p.finder}
 	return p
 }
 
@@ -123,7 +119,7 @@ func (p *partition) input() machine.Input {
 		in.LogErr = err
 		return in
 	}
-	in.AwaitsDownload = p.downloadWait.isActive()
+	in.AwaitsDownload = p.finder.downloadWait.isActive()
 	in.Gaps = p.gaps
 	in.LogStart = log.StartOffset()
 	in.LogEnd = log.HighWatermark()

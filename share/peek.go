@@ -94,7 +94,7 @@ func (p *partition) peek(ctx context.Context, q *sharestatus.JobsQuery) (found s
 	if _, loaded := p.report(); !loaded {
 		return found, errLoading
 	}
-	p.readKeysForPeek(ctx) // so that the report can show which keys block the most records
+	p.finder.readKeysForPeek(ctx) // so that the report can show which keys block the most records
 	jobs, keys, loaded := p.listJobs(q)
 	if !loaded {
 		return found, errLoading

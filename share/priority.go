@@ -10,8 +10,8 @@ import (
 
 // level returns the index of the share-partition's topic in priority, so a lower level is served first. All unlisted topics
 // share the last level.
-func (p *partition) level(priority []string) int {
-	if i := slices.Index(priority, p.name.Topic); i >= 0 {
+func (s *source) level(priority []string) int {
+	if i := slices.Index(priority, s.name.Topic); i >= 0 {
 		return i
 	}
 	return len(priority)

@@ -92,8 +92,8 @@ func TestStateOfAHigherLevelArrivesDuringAFetch(t *testing.T) {
 		f.onSettings.Store(new(func() {
 			switch p := slow.Load(); {
 			case p == nil:
-			case p.acquiring.TryLock():
-				p.acquiring.Unlock()
+			case p.finder.mu.TryLock():
+				p.finder.mu.Unlock()
 			case slow.CompareAndSwap(p, nil):
 				time.Sleep(withheldWait / 2)
 			}

@@ -11,16 +11,16 @@ import (
 // findSuccessors speeds up the skipping of undeliverable records in an ordered queue: those that have expired, or are no longer
 // in the log. found is what a read has found at the offsets of lookup. If some records are undeliverable, findSuccessors looks
 // up their successors, and adds those that are undeliverable too to found. The queue then finishes them all at once, instead of
-// one record per key per read. The caller holds the lock p.acquiring.
-func (p *partition) findSuccessors(log *commitlog.Log, lookup *machine.Lookup, found *machine.Found, rules *queue.Rules) {
+// one record per key per read. The caller holds f.mu.
+func (f *finder) findSuccessors(log *commitlog.Log, lookup *machine.Lookup, found *machine.Found, rules *queue.Rules) {
 	if !rules.OrderByKey || !slices.ContainsFunc(found.Ranges, queue.LogRange.Undeliverable) {
 		return
 	}
 	successorLookup := *lookup // the same bounds of the log, but other offsets
-	successorLookup.Ranges = p.successorOffsets(lookup, found.Ranges)
+	successorLookup.Ranges = f.events.successorOffsets(lookup, found.Ranges)
 	// The first deliverable record ends the search, because the records after it are rarely older, and so rarely expired. An
 	// error is ignored: the successors are then finished one by one, and a fetch reports the error.
-	_ = p.reader.eachRun(log, &successorLookup, rules, func(run queue.LogRange) bool {
+	_ = f.reader.eachRun(log, &successorLookup, rules, func(run queue.LogRange) bool {
 		if run.Undeliverable() {
 			found.Successors = append(found.Successors, run)
 		}

@@ -77,10 +77,10 @@ func (w *downloadWait) isShort() bool {
 
 // readKeysForPeek reads the keys of the next records for Peek, if the queue delivers in the order of keys. While these records are
 // being downloaded, it tries again, for at most shortDownload.
-func (p *partition) readKeysForPeek(ctx context.Context) {
+func (f *finder) readKeysForPeek(ctx context.Context) {
 	for range shortDownload / peekPause {
-		p.readKeysAhead()
-		if !p.rules().OrderByKey || !p.downloadWait.isShort() {
+		f.readKeysAhead()
+		if !f.rules().OrderByKey || !f.downloadWait.isShort() {
 			return
 		}
 		if err := async.Sleep(ctx, peekPause); err != nil {

@@ -1,7 +1,9 @@
 package share
 
 import (
+	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -14,6 +16,18 @@ import (
 
 const unattendedInterval = 5 * time.Second
 
+// sweeper decides when to search a share-partition for records that have expired, or that compaction has removed.
+type sweeper struct {
+	*source
+	ctx     context.Context // ends with the share-partition
+	manager *Manager
+	finder  *finder
+
+	isExpiring       atomic.Bool  // a goroutine runs expireAll
+	checksCompaction atomic.Bool  // a goroutine of followCompaction runs
+	checkedUpTo      atomic.Int64 // the offset up to which the log was compacted when the last complete check began
+}
+
 // dependsOnTime reports whether the records of a queue change their states without a worker.
 func dependsOnTime(rules *queue.Rules) bool { return rules.MessageTTL > 0 || len(rules.Backoff) > 0 }
 
@@ -21,8 +35,8 @@ func dependsOnTime(rules *queue.Rules) bool { return rules.MessageTTL > 0 || len
 // queues with a TTL or a back-off loaded. After an error, the next call tries again.
 func (m *Manager) checkUnattended() {
 	for _, p := range m.all() {
-		p.followCompaction()
-		p.startExpiry()
+		p.sweeper.followCompaction()
+		p.sweeper.startExpiry()
 	}
 	names := m.cfg.GroupsWith(dependsOnTime)
 	// During an upgrade, an old broker may not answer DescribeGroups. cfg.LargeStates also serves as the test for the end of the
