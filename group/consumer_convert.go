@@ -96,7 +96,7 @@ func (g *group) maybeDowngrade(now time.Time, fx *effects) {
 	if !ok || consumer.status().busy || !consumer.downgradeDue() {
 		return
 	}
-	classic := g.toClassic(consumer, now)
+	classic := consumer.toClassic(now)
 	// The tombstones delete the consumer group's records.
 	w := &downgradeWrite{
 		tombstones: tombstones{groupID: g.id, membershipKeys: g.takeRecordKeys(), timeMS: now.UnixMilli()},
@@ -113,14 +113,14 @@ func (g *group) maybeDowngrade(now time.Time, fx *effects) {
 	classic.prepareRebalance(now, cause{reason: reasonDowngraded}, fx)
 }
 
-// toClassic returns a stable classic membership with the members and assignments of consumer. It does not change the group.
-func (g *group) toClassic(consumer *consumerMembership, now time.Time) *classicMembership {
-	classic := newClassicMembership(g.id, g.limits, now)
+// toClassic returns a stable classic membership with the members and assignments of c. It does not change c.
+func (c *consumerMembership) toClassic(now time.Time) *classicMembership {
+	classic := newClassicMembership(c.groupID, c.limits, now)
 	classic.state = Stable
 	classic.protocolType = consumerProtocolType
-	classic.generation = consumer.members.targetEpoch
-	snapshot := g.limits.Env.Cluster()
-	for _, m := range consumer.members.sorted() {
+	classic.generation = c.members.targetEpoch
+	snapshot := c.limits.Env.Cluster()
+	for _, m := range c.members.sorted() {
 		added := &classicMember{
 			id: m.id, instanceID: nilIfEmpty(m.instanceID), clientID: m.clientID, clientHost: m.clientHost,
 			rebalanceTimeout: m.rebalanceTimeout(), sessionTimeout: time.Duration(m.classic.sessionTimeoutMS) * time.Millisecond,

@@ -160,27 +160,27 @@ func (g *group) hidden() bool {
 	return g.membership == (noMembership{}) && g.offsets.empty() && !g.copies.empty()
 }
 
-// dropCopy removes the copied offset of a partition if it has one, and adds the tombstone to t.
-func (g *group) dropCopy(tp protocol.TopicPartition, t *tombstones) {
-	if _, exists := g.copies.get(tp); exists {
-		g.copies.remove(tp)
-		t.copyKeys = append(t.copyKeys, appendCopyKey(nil, g.id, tp))
+// drop removes the copied offset of a partition if it has one, and adds the tombstone to t.
+func (c *copies) drop(tp protocol.TopicPartition, t *tombstones) {
+	if _, exists := c.get(tp); exists {
+		c.remove(tp)
+		t.copyKeys = append(t.copyKeys, appendCopyKey(nil, t.groupID, tp))
 	}
 }
 
-// dropCopiesUnlessInDrill removes the copied offsets of a group that is being deleted. Those in a drill stay, because the end
+// dropUnlessInDrill removes the copied offsets of a group that is being deleted. Those in a drill stay, because the end
 // of the drill restores the local offsets from them. If any stay, the copied settings stay too.
-func (g *group) dropCopiesUnlessInDrill(t *tombstones) {
-	for tp, found := range g.copies.all() {
+func (c *copies) dropUnlessInDrill(t *tombstones) {
+	for tp, found := range c.all() {
 		if found.State != CopyInDrill {
-			g.dropCopy(tp, t)
+			c.drop(tp, t)
 		}
 	}
-	if len(g.copies.topics) > 0 {
+	if len(c.topics) > 0 {
 		return
 	}
-	for mirror := range g.copies.settings {
-		g.copies.putSettings(mirror, nil)
-		t.copyKeys = append(t.copyKeys, memberKey(keyCopiedSettings, g.id, mirror))
+	for mirror := range c.settings {
+		c.putSettings(mirror, nil)
+		t.copyKeys = append(t.copyKeys, memberKey(keyCopiedSettings, t.groupID, mirror))
 	}
 }

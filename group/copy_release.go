@@ -10,25 +10,25 @@ import (
 // CopyReleased when the topic is no longer mirrored. This file makes the retention time of the local offset begin anew at the
 // release.
 
-// releasesCopy reports whether a change releases a copied offset that has so far kept the local offset from expiring.
-func (g *group) releasesCopy(change *CopyChange) bool {
-	return (change.Action == ForgetCopy || change.State == CopyReleased) && g.copies.preventsExpiry(change.TopicPartition)
+// isRelease reports whether a change releases a copied offset that has so far kept the local offset from expiring.
+func (c *copies) isRelease(change *CopyChange) bool {
+	return (change.Action == ForgetCopy || change.State == CopyReleased) && c.preventsExpiry(change.TopicPartition)
 }
 
 // prepareRelease handles a change that releases a copied offset, and returns the change to write.
 //
 // The local offset may be so old that it would expire at once after the release. The write therefore commits it again, which
 // restarts its retention. Kafka respects the new commit time too, if it becomes the coordinator.
-func (g *group) prepareRelease(w *copyWrite, change CopyChange) CopyChange {
+func (w *copyWrite) prepareRelease(change CopyChange, local *offsets, copied *copies) CopyChange {
 	tp := change.TopicPartition
-	local, hasLocal := g.offsets.committed.get(tp)
-	if !hasLocal || local.ExpireMS != NoExpiry {
+	old, hasLocal := local.committed.get(tp)
+	if !hasLocal || old.ExpireMS != NoExpiry {
 		return change // there is no retention to restart: the local offset is missing, or has a fixed time of expiry
 	}
-	if g.offsets.unstable(tp) {
-		return g.postponeRelease(tp) // another commit is under way, and committing the old offset again would undo it
+	if local.unstable(tp) {
+		return copied.postponeRelease(tp) // another commit is under way, and committing the old offset again would undo it
 	}
-	w.commit.add(tp, local.OffsetValue)
+	w.commit.add(tp, old.OffsetValue)
 	return change
 }
 
@@ -37,8 +37,8 @@ func (g *group) prepareRelease(w *copyWrite, change CopyChange) CopyChange {
 //
 // The change also marks the copied offset as CopyDue: the source's offset has yet to replace the local one. That matters if
 // mirroring resumes before the release, because the group may have moved its local offset by then.
-func (g *group) postponeRelease(tp protocol.TopicPartition) CopyChange {
-	kept, _ := g.copies.get(tp)
+func (c *copies) postponeRelease(tp protocol.TopicPartition) CopyChange {
+	kept, _ := c.get(tp)
 	kept.State = CopyDue
 	return CopyChange{TopicPartition: tp, Copy: kept, Action: RememberCopy}
 }
@@ -51,7 +51,7 @@ func (g *group) resetEmptySince(now time.Time, w *copyWrite) {
 		return
 	}
 	for i := range w.changes {
-		if g.releasesCopy(&w.changes[i]) {
+		if g.copies.isRelease(&w.changes[i]) {
 			c.stateMS = now.UnixMilli()
 			if len(c.recordKeys()) > 0 { // the log has a metadata record of the group, which stores that time
 				w.metadata = c.metadataWrite(now, nil) // nil: no new assignments

@@ -62,9 +62,11 @@ func (g *group) beginCopyWrite(now time.Time, w *copyWrite, fx *effects) {
 	requested := w.changes
 	w.changes = nil
 	for _, change := range requested {
-		if err := g.addCopyChange(w, change); err != nil {
+		if err := g.limits.checkMetadata(change.Metadata); err != nil {
 			w.err = err
+			continue
 		}
+		w.add(change, &g.offsets, &g.copies)
 	}
 	err := g.checkCopyWrite(w, fx)
 	if err != nil {
@@ -82,22 +84,17 @@ func (g *group) beginCopyWrite(now time.Time, w *copyWrite, fx *effects) {
 	fx.Write(w)
 }
 
-// addCopyChange adds a change to a write.
-func (g *group) addCopyChange(w *copyWrite, change CopyChange) error {
-	if err := g.limits.checkMetadata(change.Metadata); err != nil {
-		return err
-	}
+func (w *copyWrite) add(change CopyChange, local *offsets, copied *copies) {
 	switch {
 	case change.commitsOffset():
 		value := OffsetValue{Offset: change.Offset, LeaderEpoch: change.LeaderEpoch, Metadata: change.Metadata}
 		w.commit.add(change.TopicPartition, value)
-	case g.releasesCopy(&change):
+	case copied.isRelease(&change):
 		// Add the local offset to w.commit, to restart its retention. If that must wait, the returned change keeps the copied offset
 		// unreleased.
-		change = g.prepareRelease(w, change)
+		change = w.prepareRelease(change, local, copied)
 	}
 	w.changes = append(w.changes, change)
-	return nil
 }
 
 // checkCopyWrite returns an error if the whole write must be refused. Offsets can be committed only for a group that
@@ -106,7 +103,7 @@ func (g *group) checkCopyWrite(w *copyWrite, fx *effects) error {
 	if g.dead {
 		return errNotAvailable
 	}
-	growth := g.copyWriteGrowth(w)
+	growth := w.growth(&g.offsets, &g.copies, g.freeMemory)
 	changesLocalOffsets := slices.ContainsFunc(w.changes, func(c CopyChange) bool { return c.Action == CommitCopy })
 	switch s := g.status(); {
 	case changesLocalOffsets && s.kind == Share:
@@ -119,18 +116,18 @@ func (g *group) checkCopyWrite(w *copyWrite, fx *effects) error {
 	return nil
 }
 
-// copyWriteGrowth estimates how many bytes a write adds to the group's memory.
-func (g *group) copyWriteGrowth(w *copyWrite) memorySize {
-	growth := g.offsets.commitGrowth(&w.commit, g.freeMemory)
+// growth estimates how many bytes a write adds to the group's memory.
+func (w *copyWrite) growth(local *offsets, copied *copies, free freeMemory) memorySize {
+	growth := local.commitGrowth(&w.commit, free)
 	for mirror, next := range w.settings {
-		growth += next.memory() - g.copies.settings[mirror].memory()
+		growth += next.memory() - copied.settings[mirror].memory()
 	}
 	for i := range w.changes {
 		change := &w.changes[i]
 		if change.Action != ForgetCopy {
 			growth += change.Copy.memory()
 		}
-		if old, exists := g.copies.get(change.TopicPartition); exists {
+		if old, exists := copied.get(change.TopicPartition); exists {
 			growth -= old.memory()
 		}
 	}
@@ -144,25 +141,25 @@ func (g *group) copiesWritten(now time.Time, w *copyWrite, base int64, err error
 	if err != nil {
 		w.err = err
 	} else {
-		g.applyCopies(w)
+		w.apply(&g.offsets, &g.copies)
 	}
 	g.endIfUnused(now, fx)
 	fx.Do(w)
 }
 
-func (g *group) applyCopies(w *copyWrite) {
+func (w *copyWrite) apply(local *offsets, copied *copies) {
 	for _, change := range w.changes {
 		if change.deletesOffset() {
-			g.offsets.remove(change.TopicPartition)
+			local.remove(change.TopicPartition)
 		}
 		if change.Action == ForgetCopy {
-			g.copies.remove(change.TopicPartition)
+			copied.remove(change.TopicPartition)
 		} else {
-			g.copies.put(change.TopicPartition, change.Copy)
+			copied.put(change.TopicPartition, change.Copy)
 		}
 	}
 	for mirror, next := range w.settings {
-		g.copies.putSettings(mirror, next)
+		copied.putSettings(mirror, next)
 	}
 }
 

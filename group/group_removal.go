@@ -36,7 +36,7 @@ func (g *group) delete(now time.Time, fx *effects) error {
 func (g *group) erase(now time.Time, response durableResponse, fx *effects) {
 	t := g.removeFromMemory(now, g.offsets.partitions()) // t collects the tombstones
 	t.response = response
-	g.dropCopiesUnlessInDrill(t)
+	g.copies.dropUnlessInDrill(t)
 	g.end(t, fx)
 }
 

@@ -77,7 +77,7 @@ func (g *group) removeFromMemory(now time.Time, partitions []protocol.TopicParti
 		}
 		// During a drill a copied offset stays, because the end of the drill restores the offset from it.
 		if found, exists := g.copies.get(tp); exists && found.State != CopyInDrill {
-			g.dropCopy(tp, t)
+			g.copies.drop(tp, t)
 		}
 	}
 	return t

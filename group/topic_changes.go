@@ -45,7 +45,7 @@ func (c *Coordinator) announceTopicChange(change coordinator.MetadataChange) coo
 		removal := g.removeFromMemory(now, withOffsets)
 		for topic := range g.copies.topics { // a partition may have a mirror's copied offset, but no committed one
 			for _, tp := range deleted[topic] {
-				g.dropCopy(tp, removal)
+				g.copies.drop(tp, removal)
 			}
 		}
 		if !removal.empty() {
