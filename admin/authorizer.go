@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/protocol/accessstatus"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/accessstatus"
 	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
@@ -51,7 +51,7 @@ func ReadPolicy(ctx context.Context, from kmsg.Requestor) (Authorizer, error) {
 	ctx, cancel := WarningContext(ctx)
 	defer cancel()
 	const anyBroker = ""
-	reports := configreport.Ask[accessstatus.Policy](ctx, from.Request, kmsg.ConfigResourceTypeBroker, accessstatus.PolicyName, anyBroker)
+	reports := report.Ask[accessstatus.Policy](ctx, from.Request, kmsg.ConfigResourceTypeBroker, accessstatus.PolicyName, anyBroker)
 	got := reports[anyBroker]
 	if got.Err != nil {
 		return Authorizer{}, got.Err

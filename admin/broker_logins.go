@@ -10,11 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/internal/lists"
-	"github.com/gracchus-mq/gracchus/protocol/accessstatus"
-	"github.com/gracchus-mq/gracchus/protocol/clientstatus"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/accessstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/clientstatus"
 	"github.com/gracchus-mq/gracchus/security"
 )
 
@@ -39,7 +38,7 @@ func ReadBrokerLogins(ctx context.Context, client *kgo.Client, from kmsg.Request
 	ids := BrokerIDs(metadata)
 	reports, _ := AskAll(ids, func(id int32) (accessstatus.Broker, error) { // after an error, a report has no login
 		name := strconv.Itoa(int(id))
-		got := configreport.Ask[accessstatus.Broker](limited, client.Broker(int(id)).Request, kmsg.ConfigResourceTypeBroker,
+		got := report.Ask[accessstatus.Broker](limited, client.Broker(int(id)).Request, kmsg.ConfigResourceTypeBroker,
 			accessstatus.BrokerName, name)
 		return got[name].Report, got[name].Err
 	})

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 )
 
 // This file reads only the settings that the caller names, with DescribeConfigs requests. That keeps the responses about many
@@ -23,7 +23,7 @@ import (
 func describeTopics(
 	ctx context.Context, broker kmsg.Requestor, topics []string, settings ...string,
 ) (map[string]kmsg.DescribeConfigsResponseResource, error) {
-	return configreport.Describe(ctx, broker.Request, kmsg.ConfigResourceTypeTopic, topics, settings)
+	return report.Describe(ctx, broker.Request, kmsg.ConfigResourceTypeTopic, topics, settings)
 }
 
 // describeTopicsIf is like describeTopics, but keeps only the topics for which keep returns true, and those with an error.
@@ -36,7 +36,7 @@ func describeTopicsIf(
 			found[r.ResourceName] = r
 		}
 	}
-	err := configreport.Each(ctx, broker.Request, kmsg.ConfigResourceTypeTopic, topics, settings, visit)
+	err := report.Each(ctx, broker.Request, kmsg.ConfigResourceTypeTopic, topics, settings, visit)
 	return found, err
 }
 
@@ -64,7 +64,7 @@ func BrokerSettings(
 	ctx context.Context, broker kmsg.Requestor, id int32, names ...string,
 ) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	name := strconv.Itoa(int(id))
-	found, err := configreport.Describe(ctx, broker.Request, kmsg.ConfigResourceTypeBroker, []string{name}, names)
+	found, err := report.Describe(ctx, broker.Request, kmsg.ConfigResourceTypeBroker, []string{name}, names)
 	if err == nil {
 		err = kerr.ErrorForCode(found[name].ErrorCode)
 	}

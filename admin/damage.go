@@ -14,10 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 var (
@@ -32,17 +31,17 @@ func (e refusalError) Error() string { return string(e) }
 
 // AskDamage sends a query to one broker. It returns kerr.ClusterAuthorizationFailed if the user may not give the command, and
 // ErrNoReports if the broker is of Kafka or of an earlier release.
-func AskDamage(ctx context.Context, client *kgo.Client, broker int32, q report.DamageQuery) (report.DamageList, error) {
+func AskDamage(ctx context.Context, client *kgo.Client, broker int32, q replicastatus.DamageQuery) (replicastatus.DamageList, error) {
 	id := strconv.Itoa(int(broker))
 	send := client.Broker(int(broker)).Request
-	got := configreport.Ask[report.DamageList](ctx, send, kmsg.ConfigResourceTypeBroker, q.ConfigName(), id)[id]
+	got := report.Ask[replicastatus.DamageList](ctx, send, kmsg.ConfigResourceTypeBroker, q.ConfigName(), id)[id]
 	switch {
 	case got.Err != nil:
-		return report.DamageList{}, explainReportError(got.Err)
+		return replicastatus.DamageList{}, explainReportError(got.Err)
 	case got.Report.Denied:
-		return report.DamageList{}, kerr.ClusterAuthorizationFailed
+		return replicastatus.DamageList{}, kerr.ClusterAuthorizationFailed
 	case got.Report.Error != "":
-		return report.DamageList{}, refusalError(got.Report.Error)
+		return replicastatus.DamageList{}, refusalError(got.Report.Error)
 	}
 	return got.Report, nil
 }
@@ -60,7 +59,7 @@ type DamageSurvey struct {
 // BrokerDamage is what is known of one broker.
 type BrokerDamage struct {
 	ID     int32
-	Report report.DamageList // its latest one
+	Report replicastatus.DamageList // its latest one
 	// Err says why the report is missing, old or incomplete.
 	Err error
 
@@ -147,8 +146,8 @@ func (s *DamageSurvey) running() []*BrokerDamage {
 func (s *DamageSurvey) ask(ctx context.Context, brokers []*BrokerDamage, scrub bool) {
 	ctx, cancel := context.WithTimeout(ctx, s.patience)
 	defer cancel()
-	lists, errs := AskAll(brokers, func(b *BrokerDamage) (report.DamageList, error) {
-		return AskDamage(ctx, s.client, b.ID, report.DamageQuery{Topic: s.topic, Scrub: scrub})
+	lists, errs := AskAll(brokers, func(b *BrokerDamage) (replicastatus.DamageList, error) {
+		return AskDamage(ctx, s.client, b.ID, replicastatus.DamageQuery{Topic: s.topic, Scrub: scrub})
 	})
 	for i, b := range brokers {
 		b.Err = errs[i]
@@ -162,7 +161,7 @@ func (s *DamageSurvey) ask(ctx context.Context, brokers []*BrokerDamage, scrub b
 }
 
 // update takes a new report. A broker that crashes at once can forget a check, and then shows none or an older one.
-func (b *BrokerDamage) update(list report.DamageList) {
+func (b *BrokerDamage) update(list replicastatus.DamageList) {
 	for _, old := range b.Report.Scrubs {
 		goesOn := func(s replicastatus.Scrub) bool {
 			return s.Topic == old.Topic && s.Directory == old.Directory && !s.Began.Before(old.Began)

@@ -12,11 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 var (
@@ -39,7 +38,7 @@ func PlanDamageSkip(ctx context.Context, client *kgo.Client, tp protocol.TopicPa
 	if err != nil {
 		return nil, err
 	}
-	list, err := AskDamage(ctx, client, leader, report.DamageQuery{Topic: tp.Topic})
+	list, err := AskDamage(ctx, client, leader, replicastatus.DamageQuery{Topic: tp.Topic})
 	if errors.Is(err, ErrNoReports) {
 		return nil, fmt.Errorf("broker %d leads %v, and brokers of Kafka and of earlier Gracchus releases cannot skip damage: "+
 			"upgrade it, or make another replica the leader", leader, tp)
@@ -66,7 +65,7 @@ func PlanDamageSkip(ctx context.Context, client *kgo.Client, tp protocol.TopicPa
 	return s, nil
 }
 
-func hasOpenDamage(list report.DamageList, partition int32) bool {
+func hasOpenDamage(list replicastatus.DamageList, partition int32) bool {
 	return slices.ContainsFunc(list.Damage, func(d replicastatus.Damage) bool { return d.Partition == partition && !d.State.Ended() })
 }
 
@@ -107,7 +106,7 @@ func (s *DamageSkip) Run(ctx context.Context, client *kgo.Client) ([]replicastat
 	for _, d := range s.Damage {
 		req.Seen = append(req.Seen, d.Seen())
 	}
-	list, err := AskDamage(ctx, client, s.Leader, report.DamageQuery{Topic: s.Partition.Topic, Skip: &req})
+	list, err := AskDamage(ctx, client, s.Leader, replicastatus.DamageQuery{Topic: s.Partition.Topic, Skip: &req})
 	if _, isRefusal := errors.AsType[refusalError](err); isRefusal || errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		return nil, fmt.Errorf("nothing was skipped: %w", err)
 	}
@@ -126,7 +125,7 @@ func (s *DamageSkip) Run(ctx context.Context, client *kgo.Client) ([]replicastat
 		if stopped := async.Sleep(ctx, pause); stopped != nil {
 			return nil, fmt.Errorf("%w: %w", ErrSkipUnknown, stopped)
 		}
-		list, err = AskDamage(ctx, client, s.Leader, report.DamageQuery{Topic: s.Partition.Topic})
+		list, err = AskDamage(ctx, client, s.Leader, replicastatus.DamageQuery{Topic: s.Partition.Topic})
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // This file warns the user before a command deletes topics or records that something else still needs.

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // A deleted topic leaves the metadata at once, but its name stays taken until all its brokers have deleted their replicas. Only the
@@ -34,7 +34,7 @@ func askForDeletions(ctx context.Context, client *kgo.Client, controller int32, 
 	}
 	id := strconv.Itoa(int(controller))
 	send := client.Broker(int(controller)).Request
-	got := configreport.Ask[replicastatus.Deletions](ctx, send, kmsg.ConfigResourceTypeBroker, reportName, id)[id]
+	got := report.Ask[replicastatus.Deletions](ctx, send, kmsg.ConfigResourceTypeBroker, reportName, id)[id]
 	switch {
 	case got.Err != nil:
 		return nil, explainReportError(got.Err)

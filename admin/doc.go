@@ -6,9 +6,9 @@
 // return what they have found, together with the reason why the rest is missing.
 //
 // Packages mirror, share, relay and tiering define the words of mirrors, queues, relay topics and tiered topics. Package group
-// defines those of streams groups, storage those of damage, and election those of lost records. This package adds:
+// defines those of streams groups, storage those of damage, and election those of lost records. Package report defines
+// a report. This package adds:
 //
-//   - A report is what a Gracchus broker returns as the value of a special setting in DescribeConfigs (package configreport).
 //   - The author is the user who changes ACLs. A lock-out takes a needed right on the cluster from the author or the brokers.
 //   - A resource is open to everybody if it has no ACL, and allow.everyone.if.no.acl.found is true.
 //   - A letter is a dead letter. A resend sends letters back to their topics (package deadletters).

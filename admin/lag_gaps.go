@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // leadersTimeout limits the wait for the leaders' reports on their logs. Without them, a lag or a loss is only less exact.
@@ -35,8 +35,8 @@ func partitionReports[T any](ctx context.Context, client *kgo.Client, name strin
 	ctx, cancel := context.WithTimeout(ctx, leadersTimeout)
 	defer cancel()
 	topicsByLeader := leadersOfTopics(ctx, client, slices.Collect(maps.Keys(topics)))
-	senderTo := func(broker int32) configreport.Send { return client.Broker(int(broker)).Request }
-	reports := configreport.AskBrokers[map[int32]T](ctx, senderTo, kmsg.ConfigResourceTypeTopic, name, topicsByLeader)
+	senderTo := func(broker int32) report.Send { return client.Broker(int(broker)).Request }
+	reports := report.AskBrokers[map[int32]T](ctx, senderTo, kmsg.ConfigResourceTypeTopic, name, topicsByLeader)
 	values := map[string]map[int32]T{}
 	for _, ofLeader := range reports {
 		for topic, result := range ofLeader {

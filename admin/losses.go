@@ -11,8 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/admin/report"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // ErrLossesChanged means that the reports are not those that the operator has seen.
@@ -27,7 +28,7 @@ type LossReports struct {
 }
 
 // Ask sends one query.
-func (r LossReports) Ask(ctx context.Context, q report.LossQuery) (report.LossList, error) {
+func (r LossReports) Ask(ctx context.Context, q replicastatus.LossQuery) (diagnose.LossList, error) {
 	failure := ErrNoReports
 	for _, id := range r.Brokers {
 		list, err := r.askBroker(ctx, id, q)
@@ -42,15 +43,15 @@ func (r LossReports) Ask(ctx context.Context, q report.LossQuery) (report.LossLi
 			failure = fmt.Errorf("broker %d: %w", id, err)
 		}
 	}
-	return report.LossList{}, failure
+	return diagnose.LossList{}, failure
 }
 
-func (r LossReports) askBroker(ctx context.Context, broker int32, q report.LossQuery) (report.LossList, error) {
+func (r LossReports) askBroker(ctx context.Context, broker int32, q replicastatus.LossQuery) (diagnose.LossList, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.Patience)
 	defer cancel()
 	id := strconv.Itoa(int(broker))
 	send := r.Client.Broker(int(broker)).Request
-	got := configreport.Ask[report.LossList](ctx, send, kmsg.ConfigResourceTypeBroker, q.ConfigName(), id)[id]
+	got := report.Ask[diagnose.LossList](ctx, send, kmsg.ConfigResourceTypeBroker, q.ConfigName(), id)[id]
 	if got.Err == nil && got.Report.Error != "" {
 		return got.Report, errors.New(got.Report.Error)
 	}
@@ -58,19 +59,19 @@ func (r LossReports) askBroker(ctx context.Context, broker int32, q report.LossQ
 }
 
 // List returns all reports that q selects. A long list takes several requests, and begins again if it changes between them.
-func (r LossReports) List(ctx context.Context, q report.LossQuery) (all report.LossList, err error) {
-	q.Limit = report.MaxLosses
+func (r LossReports) List(ctx context.Context, q replicastatus.LossQuery) (all diagnose.LossList, err error) {
+	q.Limit = replicastatus.MaxLosses
 	for {
 		q.Skip = len(all.Losses)
 		part, err := r.Ask(ctx, q)
 		if err != nil {
-			return report.LossList{}, err
+			return diagnose.LossList{}, err
 		}
 		if q.Skip > 0 && part.ID != all.ID {
-			all = report.LossList{}
+			all = diagnose.LossList{}
 			continue
 		}
-		all = report.LossList{ID: part.ID, Total: part.Total, Losses: append(all.Losses, part.Losses...)}
+		all = diagnose.LossList{ID: part.ID, Total: part.Total, Losses: append(all.Losses, part.Losses...)}
 		if len(all.Losses) >= all.Total || len(part.Losses) == 0 {
 			return all, nil
 		}

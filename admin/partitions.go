@@ -14,7 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 )
 
 // Partitions returns the partitions of a Metadata response, sorted, with the facts that a diagnosis needs. If a replica is not in
@@ -113,7 +113,7 @@ func (l *partitionList) readSettings(ctx context.Context, from kmsg.Requestor) e
 	}
 	var refusal error
 	wanted := []string{property, remoteconfig.TopicEnable}
-	err := configreport.Each(ctx, from.Request, kmsg.ConfigResourceTypeTopic, names, wanted, func(r kmsg.DescribeConfigsResponseResource) {
+	err := report.Each(ctx, from.Request, kmsg.ConfigResourceTypeTopic, names, wanted, func(r kmsg.DescribeConfigsResponseResource) {
 		deletedMeanwhile := r.ErrorCode == kerr.UnknownTopicOrPartition.Code // that is no error
 		if refusal == nil && !deletedMeanwhile {
 			refusal = kerr.ErrorForCode(r.ErrorCode)

@@ -14,14 +14,13 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 const loadPatience = 5 * time.Second
 
-// AskJobs asks the leader of a partition for the jobs of a queue. Kafka has no request for that, so the query is sent as the
-// name of a special setting in DescribeConfigs (package configreport). If the leader reports that the list is unavailable,
+// AskJobs asks the leader of a partition for the jobs of a queue. If the leader reports that the list is unavailable,
 // AskJobs asks again for up to loadPatience.
 func AskJobs(
 	ctx context.Context, client *kgo.Client, leader int32, group string, q *sharestatus.JobsQuery,
@@ -33,9 +32,9 @@ func AskJobs(
 	retry := backoff.Policy{First: time.Millisecond, Max: 200 * time.Millisecond}
 	for pause := retry.First; ; pause = retry.Next(pause) {
 		send := client.Broker(int(leader)).Request
-		got := configreport.Ask[sharestatus.Jobs](ctx, send, kmsg.ConfigResourceTypeGroupConfig, q.Name(), group)[group]
+		got := report.Ask[sharestatus.Jobs](ctx, send, kmsg.ConfigResourceTypeGroupConfig, q.Name(), group)[group]
 		switch {
-		case errors.Is(got.Err, configreport.ErrMissing), errors.Is(got.Err, kerr.InvalidRequest): // the broker lacks the setting
+		case errors.Is(got.Err, report.ErrMissing), errors.Is(got.Err, kerr.InvalidRequest): // the broker lacks the setting
 			return none, fmt.Errorf("broker %d cannot list jobs; it needs a newer release of Gracchus", leader)
 		case got.Err != nil:
 			return got.Report, got.Err

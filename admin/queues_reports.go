@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 // readReports asks the leaders how many records are ready for delivery, unacknowledged, and waiting for a retry. Kafka's protocol
@@ -32,8 +32,8 @@ func (r *queueReader) readReports(ctx context.Context) {
 			}
 		}
 	}
-	to := func(leader int32) configreport.Send { return r.client.Broker(int(leader)).Request }
-	reports := configreport.AskBrokers[[]sharestatus.Partition](ctx, to, kmsg.ConfigResourceTypeGroupConfig, sharestatus.ConfigName, led)
+	to := func(leader int32) report.Send { return r.client.Broker(int(leader)).Request }
+	reports := report.AskBrokers[[]sharestatus.Partition](ctx, to, kmsg.ConfigResourceTypeGroupConfig, sharestatus.ConfigName, led)
 	for leader, results := range reports {
 		for name, got := range results {
 			if got.Err == nil {
@@ -41,9 +41,9 @@ func (r *queueReader) readReports(ctx context.Context) {
 				continue
 			}
 			switch {
-			case errors.Is(got.Err, configreport.ErrNotDescribed):
+			case errors.Is(got.Err, report.ErrNotDescribed):
 				got.Err = errUndescribed
-			case errors.Is(got.Err, configreport.ErrMissing):
+			case errors.Is(got.Err, report.ErrMissing):
 				got.Err = errNoReport
 			}
 			r.addUnknown(r.queues[name], what, fmt.Errorf("broker %d: %w", leader, got.Err))

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 )
 
 // readSettings reads the group settings of each queue. It asks the queue's coordinator, because another broker might run Kafka
@@ -30,7 +30,7 @@ func (r *queueReader) readSettings(ctx context.Context) {
 
 func (r *queueReader) readSettingsAt(ctx context.Context, coordinator int32, names []string) {
 	send := r.client.Broker(int(coordinator)).Request
-	described, err := configreport.Describe(ctx, send, kmsg.ConfigResourceTypeGroupConfig, names, nil)
+	described, err := report.Describe(ctx, send, kmsg.ConfigResourceTypeGroupConfig, names, nil)
 	for _, name := range names {
 		q := r.queues[name]
 		resource, found := described[name]
@@ -60,7 +60,7 @@ func (r *queueReader) readOlderBrokers(ctx context.Context) {
 	}
 	// Ask support.Broker, which knows the newer settings, for all settings. The error is ignored: if the user is not allowed to
 	// see the settings, readSettings has already recorded that.
-	described, _ := configreport.Describe(ctx, support.Broker.Request, kmsg.ConfigResourceTypeGroupConfig,
+	described, _ := report.Describe(ctx, support.Broker.Request, kmsg.ConfigResourceTypeGroupConfig,
 		slices.Collect(maps.Keys(r.queues)), nil)
 	for name, q := range r.queues {
 		q.OlderBrokers = support.Older

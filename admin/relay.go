@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/relaystatus"
 )
 
 // Relays returns the relay topics among the topics of the query, sorted by name, with the reports of their leaders. Relays
@@ -70,7 +70,6 @@ func listPartitions(topics []diagnose.RelayTopic, metadata *kmsg.MetadataRespons
 }
 
 // askLeader asks a broker for its reports, and stores them in the partitions that it leads. led has these partitions by topic.
-// A report comes in a DescribeConfigs response, as the value of a special setting of the topic.
 func askLeader(ctx context.Context, q TopicQuery, leader int32, led map[string][]*diagnose.RelayPartition) {
 	ctx, cancel := context.WithTimeout(ctx, q.patience())
 	defer cancel()
@@ -82,10 +81,10 @@ func askLeader(ctx context.Context, q TopicQuery, leader int32, led map[string][
 		}
 	}
 	names := slices.Collect(maps.Keys(led))
-	for name, got := range configreport.Ask[[]relaystatus.Partition](ctx, send, kmsg.ConfigResourceTypeTopic, relaystatus.ConfigName, names...) {
+	for name, got := range report.Ask[[]relaystatus.Partition](ctx, send, kmsg.ConfigResourceTypeTopic, relaystatus.ConfigName, names...) {
 		if errors.Is(got.Err, context.DeadlineExceeded) {
 			got.Err = errors.New("it does not respond")
-		} else if errors.Is(got.Err, configreport.ErrNotDescribed) {
+		} else if errors.Is(got.Err, report.ErrNotDescribed) {
 			got.Err = errors.New("its response lacks the topic")
 		}
 		reports := map[int32]relaystatus.Partition{}
@@ -93,9 +92,9 @@ func askLeader(ctx context.Context, q TopicQuery, leader int32, led map[string][
 			reports[p.Partition] = p
 		}
 		for _, p := range led[name] {
-			report, reported := reports[p.Partition.Partition]
+			status, reported := reports[p.Partition.Partition]
 			switch {
-			case errors.Is(got.Err, configreport.ErrMissing): // the broker has responded, but does not know the special setting
+			case errors.Is(got.Err, report.ErrMissing): // the broker has responded, but does not know the report
 				p.State = diagnose.RelayUnsupported
 				p.Error = fmt.Sprintf("broker %d does not support relay topics, and passes nothing on", leader)
 			case got.Err != nil:
@@ -105,7 +104,7 @@ func askLeader(ctx context.Context, q TopicQuery, leader int32, led map[string][
 				p.State = diagnose.RelayNoReport
 				p.Error = fmt.Sprintf("broker %d gives no report: it does not lead the partition at the moment", leader)
 			default:
-				p.Partition = report
+				p.Partition = status
 			}
 		}
 	}

@@ -14,9 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/report"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // This file collects the reports in which Gracchus brokers describe their own health, for "gracchus doctor". Kafka's protocol has
@@ -42,7 +41,7 @@ type Reported[T any] struct {
 func Reports[T any](ctx context.Context, client *kgo.Client, brokers []int32, q report.Query) []Reported[T] {
 	all, _ := AskAll(slices.Sorted(slices.Values(brokers)), func(id int32) (Reported[T], error) {
 		name := strconv.Itoa(int(id))
-		got := configreport.Ask[T](ctx, client.Broker(int(id)).Request, kmsg.ConfigResourceTypeBroker, q.ConfigName(), name)[name]
+		got := report.Ask[T](ctx, client.Broker(int(id)).Request, kmsg.ConfigResourceTypeBroker, q.ConfigName(), name)[name]
 		return Reported[T]{Broker: id, Report: got.Report, Err: explainReportError(got.Err)}, nil
 	})
 	return all
@@ -53,7 +52,7 @@ func explainReportError(err error) error {
 	switch {
 	case errors.Is(err, kerr.InvalidRequest): // a broker refuses to describe any broker id but its own
 		return ErrOtherBroker
-	case errors.Is(err, configreport.ErrMissing), errors.Is(err, kerr.ClusterAuthorizationFailed):
+	case errors.Is(err, report.ErrMissing), errors.Is(err, kerr.ClusterAuthorizationFailed):
 		// Both errors come only from a broker without reports. It treats the report's name as an ordinary setting, so it
 		// returns no value, or demands the right to read settings.
 		return ErrNoReports
@@ -98,7 +97,7 @@ func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Fi
 	var unknownFacts brokerUnknowns
 	var growing []diagnose.Group
 	var withoutOwnFindings []int32 // the brokers that respond, but get no entry in f.Own
-	for _, r := range Reports[report.Findings](ctx, client, brokers, report.Query{Kind: report.Problems}) {
+	for _, r := range Reports[diagnose.Findings](ctx, client, brokers, report.Query{Kind: report.Problems}) {
 		switch {
 		case errors.Is(r.Err, ErrOtherBroker):
 			f.Strangers = append(f.Strangers, r.Broker)

@@ -8,19 +8,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 )
 
 // "gracchus restore" restores a cluster from a backup, and may leave decisions to the operator. Brokers report these open
-// decisions as JSON, in a pseudo-setting that configreport.Ask reads with DescribeConfigs. This file only reads the reports.
+// decisions. This file only reads the reports.
 
 // RestoreProblems asks the broker with this id for the open decisions in the whole cluster. known is false if there is no report.
 // err is then nil if the broker does not have this report, because it is Apache Kafka or an earlier release.
 func RestoreProblems(ctx context.Context, broker kmsg.Requestor, id int32) (problems []diagnose.Problem, known bool, err error) {
 	name := strconv.Itoa(int(id))
-	reports := configreport.Ask[[]diagnose.Problem](ctx, broker.Request, kmsg.ConfigResourceTypeBroker, diagnose.RestoreConfig, name)
+	reports := report.Ask[[]diagnose.Problem](ctx, broker.Request, kmsg.ConfigResourceTypeBroker, report.RestoreName, name)
 	got := reports[name]
-	if errors.Is(got.Err, configreport.ErrMissing) {
+	if errors.Is(got.Err, report.ErrMissing) {
 		return nil, false, nil
 	}
 	return got.Report, got.Err == nil, got.Err
@@ -31,7 +31,7 @@ func RestoreProblems(ctx context.Context, broker kmsg.Requestor, id int32) (prob
 // settings.
 func RestoredTopics(ctx context.Context, broker kmsg.Requestor, names ...string) map[string]diagnose.RestoredTopic {
 	topics := map[string]diagnose.RestoredTopic{}
-	reports := configreport.Ask[diagnose.RestoredTopic](ctx, broker.Request, kmsg.ConfigResourceTypeTopic, diagnose.RestoreConfig, names...)
+	reports := report.Ask[diagnose.RestoredTopic](ctx, broker.Request, kmsg.ConfigResourceTypeTopic, report.RestoreName, names...)
 	for name, got := range reports {
 		if got.Err == nil {
 			topics[name] = got.Report

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 )
 
 // idleThrottles returns the replication throttles that are set although no partition is being reassigned. They were probably
@@ -31,7 +31,7 @@ func idleThrottles(ctx context.Context, client *kgo.Client, brokers []int32) (t 
 	}
 	const allBrokers = "" // the resource with the defaults of all brokers
 	broker := client.Broker(int(throttled[0]))
-	shared, err := configreport.Describe(ctx, broker.Request, kmsg.ConfigResourceTypeBroker, []string{allBrokers}, nil)
+	shared, err := report.Describe(ctx, broker.Request, kmsg.ConfigResourceTypeBroker, []string{allBrokers}, nil)
 	if err != nil {
 		return t, err
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/tierstatus"
 )
 
 // This file describes tiered topics. TieredSettings finds them by their settings. TieredTopics then asks each leader for its
@@ -141,9 +141,9 @@ func whyNotReported(requestErr error) error {
 func readTiers(ctx context.Context, leader kmsg.Requestor, led map[string][]*diagnose.TieredPartition) {
 	unreported := map[string][]*diagnose.TieredPartition{}
 	names := slices.Collect(maps.Keys(led))
-	results := configreport.Ask[[]tierstatus.Partition](ctx, leader.Request, kmsg.ConfigResourceTypeTopic, tierstatus.ConfigName, names...)
+	results := report.Ask[[]tierstatus.Partition](ctx, leader.Request, kmsg.ConfigResourceTypeTopic, tierstatus.ConfigName, names...)
 	for name, got := range results {
-		if errors.Is(got.Err, configreport.ErrMissing) {
+		if errors.Is(got.Err, report.ErrMissing) {
 			unreported[name] = led[name]
 			continue
 		}

@@ -11,10 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 )
 
 // TierFindings has the state of tiered storage in a cluster.
@@ -27,16 +26,16 @@ type TierFindings struct {
 // CheckTiering checks the tiered topics, their metadata topic (__remote_log_metadata), and the remote store (bucket) that each
 // broker reports. The result is empty if the user sees none of these. q.Metadata must have all topics of the cluster.
 func CheckTiering(ctx context.Context, q TopicQuery) TierFindings {
-	var reports []Reported[report.Findings]
+	var reports []Reported[diagnose.Findings]
 	var asking sync.WaitGroup
 	asking.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, q.patience())
 		defer cancel()
-		reports = Reports[report.Findings](ctx, q.Client, BrokerIDs(q.Metadata), report.Query{Kind: report.Problems})
+		reports = Reports[diagnose.Findings](ctx, q.Client, BrokerIDs(q.Metadata), report.Query{Kind: report.Problems})
 	})
 	topics, err := TieredTopics(ctx, q)
 	asking.Wait()
-	hasStore := slices.ContainsFunc(reports, func(r Reported[report.Findings]) bool { return r.Report.Store != nil })
+	hasStore := slices.ContainsFunc(reports, func(r Reported[diagnose.Findings]) bool { return r.Report.Store != nil })
 	hasMetadata := slices.ContainsFunc(q.Metadata.Topics, func(t kmsg.MetadataResponseTopic) bool {
 		return text.OrEmpty(t.Topic) == remoteconfig.MetadataTopicName
 	})
@@ -111,7 +110,7 @@ func replicationFactors(metadata *kmsg.MetadataResponse, adding map[topicPartiti
 
 // checkBrokers compares the brokers' stores. Kafka and older releases give no reports (ErrNoReports). For such a broker,
 // it reads the setting that turns tiering on, and the store remains unchecked.
-func (f *TierFindings) checkBrokers(ctx context.Context, client *kgo.Client, reports []Reported[report.Findings]) {
+func (f *TierFindings) checkBrokers(ctx context.Context, client *kgo.Client, reports []Reported[diagnose.Findings]) {
 	const what = "the remote store of"
 	var brokers []diagnose.TierBroker
 	var unknownFacts brokerUnknowns
@@ -121,7 +120,7 @@ func (f *TierFindings) checkBrokers(ctx context.Context, client *kgo.Client, rep
 		if r.Report.Hidden { // the user lacks the right to describe the cluster
 			err = errHidden
 		} else if errors.Is(err, ErrNoReports) {
-			b.On, err = configreport.IsOn(ctx, client.Broker(int(b.ID)).Request, b.ID, remoteconfig.BrokerEnable)
+			b.On, err = report.IsOn(ctx, client.Broker(int(b.ID)).Request, b.ID, remoteconfig.BrokerEnable)
 		}
 		if err != nil {
 			unknownFacts.add(what, b.ID, err)
@@ -145,7 +144,7 @@ func BrokersWithoutTiering(ctx context.Context, client kmsg.Requestor, brokers [
 	var asking sync.WaitGroup
 	for i, id := range brokers {
 		asking.Go(func() {
-			on, err := configreport.IsOn(ctx, client.Request, id, remoteconfig.BrokerEnable)
+			on, err := report.IsOn(ctx, client.Request, id, remoteconfig.BrokerEnable)
 			lacks[i] = err == nil && !on
 		})
 	}

@@ -10,8 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/internal/release"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 )
 
 const softwareName, softwareVersion = "gracchus", "1"
@@ -63,8 +62,8 @@ func HasFeature(versions *kmsg.ApiVersionsResponse, name string, level int16) bo
 // does not tell. It needs DESCRIBE_CONFIGS on the cluster.
 func BrokerVersion(ctx context.Context, broker kmsg.Requestor, id int32) string {
 	// The request names three settings:
-	//   - release.ConfigName is the version of Gracchus.
-	//   - diagnose.RestoreConfig identifies older releases of Gracchus, which do not report their version.
+	//   - report.VersionName is the version of Gracchus.
+	//   - report.RestoreName identifies older releases of Gracchus, which do not report their version.
 	//   - In Kafka, the default of inter.broker.protocol.version is the release, such as "3.9-IV0". The synonyms include it.
 	const protocol = "inter.broker.protocol.version"
 	req := kmsg.NewPtrDescribeConfigsRequest()
@@ -72,7 +71,7 @@ func BrokerVersion(ctx context.Context, broker kmsg.Requestor, id int32) string 
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker,
 		ResourceName: strconv.Itoa(int(id)),
-		ConfigNames:  []string{release.ConfigName, diagnose.RestoreConfig, protocol},
+		ConfigNames:  []string{report.VersionName, report.RestoreName, protocol},
 	}}
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil || len(resp.Resources) != 1 || resp.Resources[0].ErrorCode != 0 {
@@ -82,10 +81,10 @@ func BrokerVersion(ctx context.Context, broker kmsg.Requestor, id int32) string 
 	for _, c := range resp.Resources[0].Configs {
 		values[c.Name] = c
 	}
-	if version := values[release.ConfigName].Value; version != nil {
+	if version := values[report.VersionName].Value; version != nil {
 		return "Gracchus " + *version
 	}
-	if _, ok := values[diagnose.RestoreConfig]; ok {
+	if _, ok := values[report.RestoreName]; ok {
 		return "Gracchus"
 	}
 	for _, synonym := range values[protocol].ConfigSynonyms {

@@ -17,12 +17,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // auditedBroker is a broker whose audit log goes to its ordinary log. Its clients log in with a password.
@@ -423,7 +422,7 @@ func TestAuditOfChangesAtOnce(t *testing.T) {
 
 // The client id of the console names the browser. It counts only from the host of a broker.
 func TestAuditOfTheConsole(t *testing.T) {
-	asConsole := kgo.ClientID(report.ConsoleActionClientPrefix + "192.0.2.7")
+	asConsole := kgo.ClientID(protocol.ConsoleActionClientPrefix + "192.0.2.7")
 	synctest.Test(t, func(t *testing.T) {
 		a := startAudited(t, false)
 		simulator.CreateTopic(t, a.connect("bob", asConsole), "orders", 1, nil)

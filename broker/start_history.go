@@ -5,7 +5,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/console/history"
 	"github.com/gracchus-mq/gracchus/lag"
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 // startHistory starts to record this broker's traffic, lags and latency over time. The consoles of all brokers show that

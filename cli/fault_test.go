@@ -17,7 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/protocol/fault"
-	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/relaystatus"
 )
 
 const allowFaults = fault.EnableSetting + "=true"

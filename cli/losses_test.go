@@ -15,13 +15,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cli/cluster"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/doctor"
 	"github.com/gracchus-mq/gracchus/cli/exit"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 func recordLosses(t *testing.T, c *simulator.Cluster, losses ...replicastatus.Loss) {
@@ -131,7 +130,7 @@ func TestLongListOfLosses(t *testing.T) {
 	simulator.SkipLong(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := useBroker(t)
-		losses := make([]replicastatus.Loss, report.MaxLosses+5)
+		losses := make([]replicastatus.Loss, replicastatus.MaxLosses+5)
 		for i := range losses {
 			losses[i] = replicastatus.Loss{Topic: "t", Partition: int32(i), To: 10}
 		}

@@ -3,7 +3,7 @@ package group
 import (
 	"github.com/gracchus-mq/gracchus/internal/sys/yield"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // Progress says how the offsets of a group have moved since the last call of TakeProgress. None of it is stored.

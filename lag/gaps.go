@@ -13,9 +13,9 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // A lag leaves out the gaps of a partition (record.Gap). Most clients commit only after a record, so a group that has read everything
@@ -133,7 +133,7 @@ func (r *Reporter) askForGaps(ctx context.Context, terms []leaderTerm) map[leade
 	for _, term := range terms {
 		result := results[term.leader][term.Topic]
 		gaps, isListed := result.Report[term.Partition]
-		if isListed || errors.Is(result.Err, configreport.ErrMissing) { // Kafka has no such report
+		if isListed || errors.Is(result.Err, report.ErrMissing) { // Kafka has no such report
 			reported[term] = gaps
 		}
 	}
@@ -143,7 +143,7 @@ func (r *Reporter) askForGaps(ctx context.Context, terms []leaderTerm) map[leade
 // askLeaders asks the leaders of terms for a report that has a T for each partition. The result is by leader and topic.
 func askLeaders[T any](
 	ctx context.Context, r *Reporter, name string, terms []leaderTerm,
-) map[int32]map[string]configreport.Result[map[int32]T] {
+) map[int32]map[string]report.Result[map[int32]T] {
 	topics := map[int32][]string{}
 	for _, term := range terms {
 		topics[term.leader] = append(topics[term.leader], term.Topic)
@@ -152,10 +152,10 @@ func askLeaders[T any](
 		slices.Sort(names)
 		topics[leader] = slices.Compact(names)
 	}
-	return configreport.AskBrokers[map[int32]T](ctx, r.senderTo, kmsg.ConfigResourceTypeTopic, name, topics)
+	return report.AskBrokers[map[int32]T](ctx, r.senderTo, kmsg.ConfigResourceTypeTopic, name, topics)
 }
 
-func (r *Reporter) senderTo(broker int32) configreport.Send {
+func (r *Reporter) senderTo(broker int32) report.Send {
 	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 		return r.Peers.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForReports}, req)
 	}

@@ -9,9 +9,9 @@ import (
 
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 // Offsets alone do not show a skip. Between two checks, a group may move from 10 to 150 while the log start offset moves to 100.
@@ -98,9 +98,9 @@ func (c *groupCheck) askForReports(ctx context.Context, partitions []protocol.To
 	results := askLeaders[replicastatus.LogStart](ctx, c.reporter, replicastatus.LogStartName, terms)
 	for _, term := range terms {
 		result := results[term.leader][term.Topic]
-		if report, isListed := result.Report[term.Partition]; isListed {
-			c.reports[term.TopicPartition] = report
-		} else if errors.Is(result.Err, configreport.ErrMissing) { // Kafka has no such report
+		if start, isListed := result.Report[term.Partition]; isListed {
+			c.reports[term.TopicPartition] = start
+		} else if errors.Is(result.Err, report.ErrMissing) { // Kafka has no such report
 			c.reports[term.TopicPartition] = replicastatus.LogStart{RecordsEnd: replicastatus.AssumedRecordsEnd(c.starts[term.TopicPartition])}
 		}
 	}

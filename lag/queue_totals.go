@@ -7,8 +7,8 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 // Only a partition's leader knows a share group's status there, such as how many records are in flight. This file asks the leaders.
@@ -71,8 +71,7 @@ func (r *QueueReporter) reports(ctx context.Context, groupsByLeader map[int32][]
 		found.add(leaderGroup{r.BrokerID, group}, r.Status(group))
 	}
 	delete(groupsByLeader, r.BrokerID)
-	// A report travels as the value of a group setting, in a DescribeConfigs response.
-	byLeader := configreport.AskBrokers[[]sharestatus.Partition](
+	byLeader := report.AskBrokers[[]sharestatus.Partition](
 		ctx, r.senderTo, kmsg.ConfigResourceTypeGroupConfig, sharestatus.ConfigName, groupsByLeader)
 	for leader, results := range byLeader {
 		for group, got := range results {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // This file reads the groups of a mirror's source cluster, and makes a job for each one that this broker has to copy. The offsets

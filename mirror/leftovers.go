@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // If a copied topic is deleted here, the mirror creates it again with the same topic id. The share coordinators store the
@@ -40,14 +40,13 @@ func (c *Config) topicsWithPositions(ctx context.Context) (map[string]bool, erro
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
-	// The share coordinators are the leaders of that topic's partitions. AskBrokers gets their reports with DescribeConfigs, as the
-	// value of a special configuration.
+	// The share coordinators are the leaders of that topic's partitions.
 	const wholeBroker = ""
 	resourcesByBroker := map[int32][]string{} // the names of the resources to ask for, by broker
 	for _, p := range stateTopic.Partitions {
 		resourcesByBroker[p.Leader] = []string{wholeBroker}
 	}
-	results := configreport.AskBrokers[mirrorstatus.Leftovers](ctx, c.sendTo,
+	results := report.AskBrokers[mirrorstatus.Leftovers](ctx, c.sendTo,
 		kmsg.ConfigResourceTypeBroker, mirrorstatus.LeftoversName, resourcesByBroker)
 	// The result is complete only if each partition's leader has responded, and has loaded that partition.
 	for _, p := range stateTopic.Partitions {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // WriteMetrics writes the metrics of the mirrors, and of their partitions that this broker leads. It leaves out promoted and

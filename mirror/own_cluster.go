@@ -13,8 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/mirror/internal/compare"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -48,7 +48,7 @@ func (c *Config) askLeaders(ctx context.Context, names []string) leaderReports {
 			}
 		}
 	}
-	results := configreport.AskBrokers[[]mirrorstatus.Partition](ctx, c.sendTo, kmsg.ConfigResourceTypeTopic, mirrorstatus.ConfigName, led)
+	results := report.AskBrokers[[]mirrorstatus.Partition](ctx, c.sendTo, kmsg.ConfigResourceTypeTopic, mirrorstatus.ConfigName, led)
 	view = c.View.Snapshot() // leaders may have changed during the requests
 	reports := leaderReports{}
 	for _, byTopic := range results {
@@ -64,7 +64,7 @@ func (c *Config) askLeaders(ctx context.Context, names []string) leaderReports {
 	return reports
 }
 
-func (c *Config) sendTo(broker int32) configreport.Send {
+func (c *Config) sendTo(broker int32) report.Send {
 	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 		return c.Peers.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForReports}, req)
 	}

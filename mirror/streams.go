@@ -9,7 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // This file has what streams groups need besides their offsets: the topics of their topologies, and their settings.

@@ -11,7 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/relaystatus"
 )
 
 func TestRefusedDedupIDs(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
-	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/relaystatus"
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
 )
 

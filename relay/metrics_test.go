@@ -13,7 +13,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
-	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/relaystatus"
 )
 
 // scrape returns the relay's series, without the prefix of their names and the labels of the partition in-0.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/relaystatus"
 )
 
 // This file reports the status and the metrics of relay partitions.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
-	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/relaystatus"
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // An elected replica that may have lost records waits for other replicas before it leads (elections.go). This file

@@ -1,7 +1,7 @@
 package replica
 
 import (
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 

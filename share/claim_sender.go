@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/internal/member"
 )
 
@@ -30,9 +30,9 @@ func (s *session) repeatClaim(ctx context.Context, id member.ClaimID) {
 		if !goesOn {
 			break
 		}
-		report := s.manager.sendClaim(s.key.group, request)
+		peers := s.manager.sendClaim(s.key.group, request)
 		s.exclusive.lock()
-		changed := s.exclusive.machine.PeersReported(id, report)
+		changed := s.exclusive.machine.PeersReported(id, peers)
 		s.exclusive.unlock()
 		if changed {
 			s.resumeFetch()
@@ -66,7 +66,7 @@ func (m *Manager) sendClaim(group string, c sharestatus.Claim) sharestatus.Claim
 	// so that the member is not new.
 	all := sharestatus.Claimed{Free: true}
 	for broker, got := range m.cfg.SendClaim(m.ctx, m.otherBrokers(), group, c) {
-		tooOld := errors.Is(got.Err, configreport.ErrMissing)
+		tooOld := errors.Is(got.Err, report.ErrMissing)
 		failed := got.Err != nil && !tooOld
 		silentTooLong := m.silences.record(broker, failed, m.now())
 		if silentTooLong && m.ctx.Err() == nil && m.claimFailures.Allow() {

@@ -7,8 +7,8 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share/state"
 )
@@ -30,7 +30,7 @@ type Config struct {
 	// DescribeGroups asks the coordinators of groups: [GroupClient.Describe].
 	DescribeGroups func(ctx context.Context, groups []string) (map[string]sharestatus.Group, error)
 	// SendClaim sends a claim to brokers, and returns the result of each: [GroupClient.Claim].
-	SendClaim func(ctx context.Context, brokers []int32, group string, c sharestatus.Claim) map[int32]configreport.Result[sharestatus.Claimed]
+	SendClaim func(ctx context.Context, brokers []int32, group string, c sharestatus.Claim) map[int32]report.Result[sharestatus.Claimed]
 	// LargeStates reports whether all brokers can store the states of share-partitions with very many unfinished records
 	// (the feature queue.version). Optional; nil means true.
 	LargeStates func() bool

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 // A group can read a dead letter topic, and give a dead letter up in turn. Each such further dead letter is a "hop". This file

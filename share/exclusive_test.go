@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/internal/member"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-type claimResult = configreport.Result[sharestatus.Claimed]
+type claimResult = report.Result[sharestatus.Claimed]
 
 // fakePeer is broker 2, as far as claims go. At first all members are free there.
 type fakePeer struct {
@@ -151,7 +151,7 @@ func TestClaimsDoNotWaitForEver(t *testing.T) {
 	t.Run("an earlier release", func(t *testing.T) {
 		bubble(t, func(f *fixture) {
 			f.loseAllDeliveries(2)
-			f.peer.answer(&claimResult{Err: configreport.ErrMissing})
+			f.peer.answer(&claimResult{Err: report.ErrMissing})
 			f.worker().fetchFor(100*time.Millisecond, "0-0×3")
 		})
 	})

@@ -11,17 +11,14 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 // describeTimeout limits the wait for other brokers.
 const describeTimeout = 2 * time.Second
 
 // GroupClient asks other brokers about share groups. It is safe for concurrent use.
-//
-// Kafka's protocol has no requests for these questions. Each is sent as a DescribeConfigs request for the group, with a special
-// setting name(package configreport).
 type GroupClient struct {
 	View   *cluster.View
 	Sender peer.Sender
@@ -42,7 +39,7 @@ func (c GroupClient) Describe(ctx context.Context, groups []string) (described m
 		}
 	}
 	described = map[string]sharestatus.Group{}
-	reports := configreport.AskBrokers[sharestatus.Group](ctx, c.sender(peer.ForReports),
+	reports := report.AskBrokers[sharestatus.Group](ctx, c.sender(peer.ForReports),
 		kmsg.ConfigResourceTypeGroupConfig, sharestatus.GroupName, byBroker)
 	for broker, results := range reports {
 		for group, got := range results {
@@ -59,15 +56,15 @@ func (c GroupClient) Describe(ctx context.Context, groups []string) (described m
 // Claim sends a claim to brokers, and returns the result of each.
 func (c GroupClient) Claim(
 	ctx context.Context, brokers []int32, group string, claim sharestatus.Claim,
-) map[int32]configreport.Result[sharestatus.Claimed] {
+) map[int32]report.Result[sharestatus.Claimed] {
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
 	groups := map[int32][]string{}
 	for _, broker := range brokers {
 		groups[broker] = []string{group}
 	}
-	results := map[int32]configreport.Result[sharestatus.Claimed]{}
-	reports := configreport.AskBrokers[sharestatus.Claimed](ctx, c.sender(peer.ForShareClaims),
+	results := map[int32]report.Result[sharestatus.Claimed]{}
+	reports := report.AskBrokers[sharestatus.Claimed](ctx, c.sender(peer.ForShareClaims),
 		kmsg.ConfigResourceTypeGroupConfig, claim.Name(), groups)
 	for broker, got := range reports {
 		results[broker] = got[group]
@@ -77,8 +74,8 @@ func (c GroupClient) Claim(
 
 // sender adapts c.Sender to AskBrokers, which needs a send function for each broker. purpose selects one of the connections to the
 // broker, so that claims and reports do not wait for each other.
-func (c GroupClient) sender(purpose peer.Purpose) func(broker int32) configreport.Send {
-	return func(broker int32) configreport.Send {
+func (c GroupClient) sender(purpose peer.Purpose) func(broker int32) report.Send {
+	return func(broker int32) report.Send {
 		return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 			return c.Sender.Send(ctx, peer.Target{Broker: broker, Purpose: purpose}, req)
 		}

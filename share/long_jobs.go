@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 // This file lets a member keep its records during a long job. It applies only to job queues.

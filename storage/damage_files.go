@@ -3,7 +3,7 @@ package storage
 import (
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // noteRepairedFile reports damage in one of the directory's own small files. The broker does not use the damaged content, and writes

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // Doubts knows which logs are in doubt. A log in doubt is compared with the other replicas before it leads. A replicastatus.Doubt

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // loadDoubts finds the doubts, and saves their list. If a disk is full, the directory's periodic work saves the list later.

@@ -2,7 +2,7 @@ package storage
 
 import (
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // missingLogs is what the broker's start has shown about logs that are not here. Only the controller knows which logs should be.

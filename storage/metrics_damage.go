@@ -2,7 +2,7 @@ package storage
 
 import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 func (s *Store) writeDamage(w *metrics.Writer) {

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // A job is one walk of the scrubber through logs of a directory. The "pass" is the periodic job for all logs. A "request" is a job

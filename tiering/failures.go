@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
-	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/tierstatus"
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
 	"github.com/gracchus-mq/gracchus/tiering/catalog"
 )

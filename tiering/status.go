@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/tierstatus"
 )
 
 // Status reports on those partitions of a tiered topic that this broker leads. It uses only what is in memory, so it waits neither

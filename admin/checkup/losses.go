@@ -7,12 +7,12 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 func (e *examination) checkLosses(ctx context.Context) (o outcome) {
 	reports := admin.LossReports{Client: e.Client, Brokers: e.reached, Patience: e.Patience}
-	list, err := reports.Ask(ctx, report.LossQuery{Diagnose: true})
+	list, err := reports.Ask(ctx, replicastatus.LossQuery{Diagnose: true})
 	o.skip("reports of lost records", err)
 	o.add(list.Problems)
 	return o

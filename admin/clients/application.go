@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/clientstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/clientstatus"
 )
 
 // Application is a program that uses the cluster: all connections with the same clientstatus.Identity. Each broker reports its

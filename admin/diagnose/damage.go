@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // endedDamageShown is how long damage that has ended stays a warning. That covers a weekend.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 )
 
 // Backlog is a partition in which a consumer group has offsets left to read.
@@ -42,13 +43,6 @@ func (b *Backlog) largeRecords() int64 {
 // remaining returns the part of the lag that is still in the log.
 func (b *Backlog) remaining() int64 { return min(b.Lag, b.End-b.LogStart) }
 
-// Skip has the deleted records that the consumers of a group have skipped in a topic.
-type Skip struct {
-	Group   string `json:"group"`
-	Topic   string `json:"topic"`
-	Records int64  `json:"records"`
-}
-
 // GroupLosses collects the records that consumer groups have lost or may lose soon. All groups with the same cause in the same topic
 // share one problem. The zero value is empty.
 type GroupLosses struct {
@@ -71,7 +65,9 @@ func (l *GroupLosses) AddBacklog(b *Backlog) {
 }
 
 // AddSkip adds what a group's coordinator reports.
-func (l *GroupLosses) AddSkip(s Skip) { l.add(lossCause{recordsSkipped, s.Topic}, s.Group, s.Records) }
+func (l *GroupLosses) AddSkip(s report.Skip) {
+	l.add(lossCause{recordsSkipped, s.Topic}, s.Group, s.Records)
+}
 
 func (l *GroupLosses) add(c lossCause, group string, records int64) {
 	if records <= 0 {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // Local has the facts about a broker that only the broker itself knows.

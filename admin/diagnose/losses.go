@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // One power failure causes a report for many partitions. An "event" is a run of reports that follow each other closely.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 func TestLossesAreGroupedByEvent(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/internal/lists"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // Partition has the state of a partition, as Kafka's Metadata response describes it.

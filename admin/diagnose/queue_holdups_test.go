@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 func TestHoldups(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 // This file finds the jobs that a queue holds back from its workers. Each partition has a Report from its leader, which is nil if

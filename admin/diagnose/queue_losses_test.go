@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 func TestQueueLosses(t *testing.T) {

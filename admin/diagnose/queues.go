@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 // Unknown is an offset or a count that could not be found out.

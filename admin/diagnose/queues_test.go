@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 func wantProblems(t *testing.T, name string, problems []Problem, want ...string) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/relaystatus"
 )
 
 func TestRelays(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
-	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/relaystatus"
 )
 
 // RelayTopic is a relay topic with its settings and the reports of its leaders. "gracchus relay

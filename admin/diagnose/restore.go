@@ -44,10 +44,6 @@ func (t RestoredTopic) Waits(kinds ...PendingKind) bool {
 	return slices.ContainsFunc(kinds, func(kind PendingKind) bool { return slices.Contains(t.Pending, kind) })
 }
 
-// RestoreConfig is the name of a setting that DescribeConfigs returns only if the request names it. Its value is JSON: for a
-// broker the result of [Restore], and for a topic a [RestoredTopic].
-const RestoreConfig = "gracchus.restore.problems"
-
 // Restore groups the pending topics by kind and broker, and returns one failure for each group. The texts only count the
 // topics. Their names are in Problem.Affected.
 func Restore(pending []PendingTopic) []Problem {

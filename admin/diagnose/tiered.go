@@ -9,7 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/tierstatus"
 )
 
 // TieredTopics finds what keeps leaders from uploading, reading and deleting remote segments.

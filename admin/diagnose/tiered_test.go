@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
-	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/tierstatus"
 )
 
 var tierNow = time.UnixMilli(1_800_000_000_000)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // A partition "waits" if its elected leader may have lost records. It serves no clients until the leader can compare its log

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 func TestWaitsAreSummarised(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/fault"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 )
 
 // ErrNotFound means that a fault, a broker or a member does not exist.
@@ -98,9 +98,9 @@ func askBroker(ctx context.Context, broker kmsg.Requestor) (fault.Report, error)
 	ctx, cancel := context.WithTimeout(ctx, brokerPatience)
 	defer cancel()
 	const thisBroker = "" // any broker takes this name
-	got := configreport.Ask[fault.Report](ctx, broker.Request, kmsg.ConfigResourceTypeBroker, fault.ReportName, thisBroker)[thisBroker]
+	got := report.Ask[fault.Report](ctx, broker.Request, kmsg.ConfigResourceTypeBroker, fault.ReportName, thisBroker)[thisBroker]
 	switch {
-	case errors.Is(got.Err, configreport.ErrMissing):
+	case errors.Is(got.Err, report.ErrMissing):
 		return fault.Report{}, nil
 	case admin.IsDenial(got.Err):
 		return fault.Report{}, &explain.Error{Text: "faults need the right DESCRIBE_CONFIGS on the cluster", Err: got.Err}

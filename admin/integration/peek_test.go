@@ -17,8 +17,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/peek"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 // peek returns the jobs that a client sees, as partition:offset=key.
@@ -110,8 +110,8 @@ func TestPeek(t *testing.T) {
 		})
 		simulator.Step(t, "one partition for each request", func() {
 			q := sharestatus.JobsQuery{Topic: "jobs", Limit: 1}
-			got := configreport.Ask[sharestatus.Jobs](ctx, c.client.SeedBrokers()[0].Request, kmsg.ConfigResourceTypeGroupConfig, q.Name(), "workers", "new")
-			expect(t, "true", errors.Is(got["workers"].Err, configreport.ErrMissing))
+			got := report.Ask[sharestatus.Jobs](ctx, c.client.SeedBrokers()[0].Request, kmsg.ConfigResourceTypeGroupConfig, q.Name(), "workers", "new")
+			expect(t, "true", errors.Is(got["workers"].Err, report.ErrMissing))
 		})
 	})
 }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // The controller copies the source's ACLs in its rounds. Only its report has the field Stored, with the settings of all mirrors
@@ -92,7 +92,7 @@ func (s *Switch) EndACLs(ctx context.Context) error {
 	return Poll(ctx, After(s.Patience), func() error {
 		controller := toController{s.Client}
 		const resource = "" // the request names no broker, so the one that receives it answers
-		byResource := configreport.Ask[mirrorstatus.Broker](
+		byResource := report.Ask[mirrorstatus.Broker](
 			ctx, controller.Request, kmsg.ConfigResourceTypeBroker, mirrorstatus.ConfigName, resource)
 		got := byResource[resource]
 		hasSettings := got.Report.Stored != nil && got.Report.Stored.Error == ""

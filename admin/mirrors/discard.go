@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // This file truncates mirrored logs at their forks. The topics can then follow the source again.

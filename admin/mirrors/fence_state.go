@@ -12,8 +12,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // stateFence fences a topic by setting mirrorconfig.TopicState to "fenced", which works only if the source runs Gracchus. Unlike
@@ -39,7 +39,7 @@ func (f stateFence) prepare(ctx context.Context, topics []string) (preparation, 
 // itself a mirror's copy, or cannot be described. The map is filled even after an error.
 func (f stateFence) fencedByTopic(ctx context.Context, topics []string) (map[string]bool, error) {
 	controller := toController{f.source}
-	described, err := configreport.Describe(ctx, controller.Request, kmsg.ConfigResourceTypeTopic, topics, []string{mirrorconfig.TopicState})
+	described, err := report.Describe(ctx, controller.Request, kmsg.ConfigResourceTypeTopic, topics, []string{mirrorconfig.TopicState})
 	fenced := map[string]bool{}
 	var copyErr error
 	for name, r := range described {
@@ -112,8 +112,8 @@ func (f stateFence) check(ctx context.Context, topics []string) error {
 	for _, id := range admin.BrokerIDs(metadata) {
 		asked[id] = topics
 	}
-	to := func(id int32) configreport.Send { return f.source.Broker(int(id)).Request }
-	results := configreport.AskBrokers[[]mirrorstatus.Partition](ctx, to, kmsg.ConfigResourceTypeTopic, mirrorstatus.ConfigName, asked)
+	to := func(id int32) report.Send { return f.source.Broker(int(id)).Request }
+	results := report.AskBrokers[[]mirrorstatus.Partition](ctx, to, kmsg.ConfigResourceTypeTopic, mirrorstatus.ConfigName, asked)
 	type replica struct{ broker, partition int32 }
 	var obstacles Obstacles // the partitions that are not safe yet, each with the first broker that does not obey
 	for _, t := range metadata.Topics {

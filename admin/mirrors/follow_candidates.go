@@ -7,7 +7,7 @@ import (
 	"maps"
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // This file selects the existing topics that the command Follow turns into copies of a mirror's source cluster.

@@ -3,7 +3,7 @@ package mirrors
 import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // When an existing topic begins to follow, it loses its records below the source's log start offset. They are "trimmed". This file

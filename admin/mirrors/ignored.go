@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // AddIgnoredTopics adds to m.Problems the topics that a controller of an earlier release leaves out without reporting them. Such a

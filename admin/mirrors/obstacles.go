@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // Obstacle is something that keeps a command from going on. Subject names the topic, partition or group that it is about.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // Progress says how far the topics that follow are behind the source. A number is −1 if it is unknown, or if no topic follows.

@@ -17,8 +17,8 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // This file collects the brokers' reports about mirrors.
@@ -37,15 +37,15 @@ const statusTimeout = 8 * time.Second
 
 // ask requests the named report from all brokers. It also returns the id of the controller. The failure of a single broker is
 // in the Err of its result. Only missing rights, or missing metadata, fail the whole call.
-func ask[T any](ctx context.Context, client *kgo.Client, report string) (_ []admin.Reported[T], controller int32, _ error) {
+func ask[T any](ctx context.Context, client *kgo.Client, reportName string) (_ []admin.Reported[T], controller int32, _ error) {
 	metadata, err := admin.Brokers(ctx, client)
 	if err != nil {
 		return nil, -1, err
 	}
 	all, errs := admin.AskAll(slices.Sorted(slices.Values(admin.BrokerIDs(metadata))), func(id int32) (admin.Reported[T], error) {
 		name := strconv.Itoa(int(id))
-		got := configreport.Ask[T](ctx, client.Broker(int(id)).Request, kmsg.ConfigResourceTypeBroker, report, name)[name]
-		if errors.Is(got.Err, configreport.ErrMissing) {
+		got := report.Ask[T](ctx, client.Broker(int(id)).Request, kmsg.ConfigResourceTypeBroker, reportName, name)[name]
+		if errors.Is(got.Err, report.ErrMissing) {
 			got.Err = ErrUnsupported
 		}
 		return admin.Reported[T]{Broker: id, Report: got.Report, Err: got.Err}, got.Err

@@ -2,7 +2,7 @@ package mirrors
 
 import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // OwnRetention reports whether the mirror's topics delete records by their own retention settings. Otherwise they delete the

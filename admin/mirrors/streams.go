@@ -6,7 +6,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // This file has the checks for Kafka Streams applications (streams groups). An application's state is in its internal topics,

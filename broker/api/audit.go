@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -74,7 +73,7 @@ func (a auditor) record(r *server.Request, c audit.Change) {
 // browserOf returns the address of the console's user, or "" if the request does not come from a console. Any client can
 // use the console's client id, so it counts only on the hosts of brokers.
 func browserOf(r *server.Request) string {
-	address, claimsConsole := strings.CutPrefix(r.Header.ClientID, report.ConsoleActionClientPrefix)
+	address, claimsConsole := strings.CutPrefix(r.Header.ClientID, protocol.ConsoleActionClientPrefix)
 	if !claimsConsole {
 		return ""
 	}

@@ -5,9 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -32,7 +32,7 @@ func (c *configReads) read(
 	}
 	// The console gets an error instead of waiting. All its pages share a connection, so a request that waits would make
 	// this broker look dead.
-	fromConsole := report.IsConsole(c.request.Header.ClientID)
+	fromConsole := protocol.IsConsole(c.request.Header.ClientID)
 	if fromConsole && c.zooKeeperLost != nil && c.zooKeeperLost() {
 		return nil, apierror.New(kerr.RequestTimedOut, "The broker has no connection to ZooKeeper")
 	}

@@ -9,7 +9,7 @@
 // decoders and encoders, which do not allocate. Before kmsg decodes a request, package protocol checks
 // that the frame really has as many elements as it announces. A false count thus allocates no memory.
 //
-// Package protocol/configreport defines what a report is. Packages mirror, share, relay and tiering define the words of their
+// Package protocol/report defines what a report is. Packages mirror, share, relay and tiering define the words of their
 // subjects. Each report has a function …Report, which returns its value or nil for none. It may have a function …Rights, which
 // authorizes it first (see configReport). Both get a describedResource, which is one resource of the request.
 //

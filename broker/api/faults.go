@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 
-	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/internal/faults"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -28,7 +27,7 @@ type faultable struct {
 
 // newFaultable returns nil if faults are off, or do not apply to the sender. That check is all that faults cost a usual broker.
 func newFaultable(ctx context.Context, list *faults.List, r *server.Request, group string) *faultable {
-	if list == nil || r.BetweenBrokers() || report.IsConsole(r.Header.ClientID) {
+	if list == nil || r.BetweenBrokers() || protocol.IsConsole(r.Header.ClientID) {
 		return nil
 	}
 	return &faultable{list: list, ctx: ctx, clientID: r.Header.ClientID, group: group, stopping: r.Draining()}

@@ -3,20 +3,20 @@ package api
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/internal/release"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
 // This file has the reports on the broker itself.
 
-// brokerQuery parses the name of the requested setting as a query of package report, which asks for the broker's problems, its
+// brokerQuery parses the name of the requested setting as a report.Query, which asks for the broker's problems, its
 // clients, or the history of its metrics. ok is false if the request is no such query.
 func brokerQuery(res *describedResource) (query report.Query, ok bool) {
 	if res.reporter == nil || !res.mayGetLargeReport() {
 		return query, false
 	}
-	return report.Parse(res.ConfigNames[0])
+	return report.ParseQuery(res.ConfigNames[0])
 }
 
 // brokerReportRights checks the right to the topic, group or queue of a query, and that the query is for this broker. Other queries

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/clientstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/clientstatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -20,9 +20,6 @@ const (
 )
 
 // prepareClientsReport checks that the request is for this broker, and reserves the memory for the report.
-//
-// A sender that may not describe the cluster gets no error, but a report with the field Denied. An authorization error would be
-// ambiguous, because brokers that do not know this report give such a sender that error too.
 func prepareClientsReport(res *describedResource) (reportAccess, error) {
 	if _, isValidQuery := brokerQuery(res); !isValidQuery {
 		return useUsualCheck, nil

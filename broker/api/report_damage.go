@@ -5,10 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -29,36 +28,36 @@ func prepareDamageReport(res *describedResource) (reportAccess, error) {
 	if err := res.checkBrokerID(res.ResourceName); err != nil {
 		return useUsualCheck, err
 	}
-	entries := usualDamageEntries + min(len(res.store.Damage.Partitions()), report.MaxDamage)
+	entries := usualDamageEntries + min(len(res.store.Damage.Partitions()), replicastatus.MaxDamage)
 	return grantOnlyReport, res.sender.Reserve(res.ctx, entries*damageCost)
 }
 
-// damageReport responds to a report.DamageQuery.
+// damageReport responds to a replicastatus.DamageQuery.
 func damageReport(res *describedResource) any {
 	if !res.mayGetLargeReport() {
 		return nil
 	}
-	q, err := report.ParseDamageQuery(res.ConfigNames[0])
+	q, err := replicastatus.ParseDamageQuery(res.ConfigNames[0])
 	if err != nil {
-		return report.DamageList{Error: fmt.Sprintf("the broker does not understand the query: %v", err)}
+		return replicastatus.DamageList{Error: fmt.Sprintf("the broker does not understand the query: %v", err)}
 	}
 	if q.Scrub {
 		if !res.sender.AuthorizeCluster(acl.Alter) {
-			return report.DamageList{Denied: true}
+			return replicastatus.DamageList{Denied: true}
 		}
 		if err := res.startScrub(q.Topic); err != nil {
-			return report.DamageList{Error: err.Error()}
+			return replicastatus.DamageList{Error: err.Error()}
 		}
 	}
 	if q.Skip != nil {
 		if !res.maySkipDamage(q.Topic) {
-			return report.DamageList{Denied: true}
+			return replicastatus.DamageList{Denied: true}
 		}
 		by := []any{"user", res.sender.Principal.String(), "client", res.sender.ClientHost}
 		err := res.replicas.Skips.Start(q.Topic, *q.Skip, by...)
 		res.recordSkip(q.Topic, *q.Skip, err)
 		if err != nil {
-			return report.DamageList{Error: err.Error()}
+			return replicastatus.DamageList{Error: err.Error()}
 		}
 	}
 	return res.listDamage(q)
@@ -79,7 +78,7 @@ func (res *describedResource) startScrub(topic string) error {
 	return res.store.Scrubber.Request(topic)
 }
 
-func (res *describedResource) listDamage(q report.DamageQuery) (list report.DamageList) {
+func (res *describedResource) listDamage(q replicastatus.DamageQuery) (list replicastatus.DamageList) {
 	seesAll := res.sender.AllowsCluster(acl.Describe)
 	hides := func(topic string) bool {
 		isSelected := q.Topic == "" || q.Topic == topic
@@ -97,7 +96,7 @@ func (res *describedResource) listDamage(q report.DamageQuery) (list report.Dama
 	hidesDamage := func(d replicastatus.Damage) bool { return hides(d.Topic) }
 	open := slices.DeleteFunc(res.store.Damage.Current(), hidesDamage)
 	slices.SortFunc(open, replicastatus.CompareDamage)
-	list.Omitted = max(len(open)-report.MaxDamage, 0)
+	list.Omitted = max(len(open)-replicastatus.MaxDamage, 0)
 	list.Damage = slices.Concat(open[:len(open)-list.Omitted], slices.DeleteFunc(res.store.Damage.Ended(), hidesDamage))
 	return list
 }

@@ -7,9 +7,8 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -21,7 +20,7 @@ const (
 	maxLossReports = 2
 	// The memory in bytes for building a report, including the copies that exist until it is encoded.
 	lossCost      = 800 // for each loss
-	maxLossesCost = report.MaxLosses * lossCost
+	maxLossesCost = replicastatus.MaxLosses * lossCost
 )
 
 var errLossesWithoutZooKeeper = errors.New("the broker has lost ZooKeeper, which has the reports")
@@ -37,26 +36,26 @@ func prepareLossesReport(res *describedResource) (reportAccess, error) {
 	return grantOnlyReport, res.sender.Reserve(res.ctx, min(res.countLosses()*lossCost, maxLossesCost))
 }
 
-// lossesReport responds to a report.LossQuery.
+// lossesReport responds to a replicastatus.LossQuery.
 func lossesReport(res *describedResource) any {
 	if res.losses == nil || !res.mayGetLargeReport() {
 		return nil
 	}
-	q, err := report.ParseLossQuery(res.ConfigNames[0])
+	q, err := replicastatus.ParseLossQuery(res.ConfigNames[0])
 	if err != nil {
-		return report.LossList{Error: fmt.Sprintf("the broker does not understand the query: %v", err)}
+		return diagnose.LossList{Error: fmt.Sprintf("the broker does not understand the query: %v", err)}
 	}
 	if q.Acknowledge != "" && !res.sender.AuthorizeCluster(acl.Alter) {
-		return report.LossList{Denied: true}
+		return diagnose.LossList{Denied: true}
 	}
 	list, err := res.answerLossQuery(q)
 	if err != nil {
-		return report.LossList{Error: err.Error()}
+		return diagnose.LossList{Error: err.Error()}
 	}
 	return list
 }
 
-func (res *describedResource) answerLossQuery(q report.LossQuery) (list report.LossList, err error) {
+func (res *describedResource) answerLossQuery(q replicastatus.LossQuery) (list diagnose.LossList, err error) {
 	if res.zooKeeperLost != nil && res.zooKeeperLost() {
 		return list, errLossesWithoutZooKeeper
 	}
@@ -72,7 +71,7 @@ func (res *describedResource) answerLossQuery(q report.LossQuery) (list report.L
 	}
 	seesAll := res.sender.AllowsCluster(acl.Describe)
 	selected = slices.DeleteFunc(selected, func(l replicastatus.Loss) bool { return !q.Selects(l) || !(seesAll || res.maySeeLoss(l)) })
-	list = report.LossList{ID: replicastatus.LossesID(selected), Total: len(selected)}
+	list = diagnose.LossList{ID: replicastatus.LossesID(selected), Total: len(selected)}
 	if q.Acknowledge != "" {
 		list.Changed = q.Acknowledge != list.ID
 		if list.Changed {
@@ -84,7 +83,7 @@ func (res *describedResource) answerLossQuery(q report.LossQuery) (list report.L
 		list.Problems = diagnose.Losses(selected, list.ID)
 	}
 	rest := selected[min(max(q.Skip, 0), len(selected)):]
-	list.Losses = slices.Clone(rest[:min(max(q.Limit, 0), report.MaxLosses, len(rest))]) // the copy lets the whole list go
+	list.Losses = slices.Clone(rest[:min(max(q.Limit, 0), replicastatus.MaxLosses, len(rest))]) // the copy lets the whole list go
 	return list, nil
 }
 
@@ -98,7 +97,7 @@ func (res *describedResource) maySeeLoss(l replicastatus.Loss) bool {
 }
 
 // acknowledgeLosses goes on if the client disconnects, so that the list is not left half removed.
-func (res *describedResource) acknowledgeLosses(q report.LossQuery, selected []replicastatus.Loss) (err error) {
+func (res *describedResource) acknowledgeLosses(q replicastatus.LossQuery, selected []replicastatus.Loss) (err error) {
 	by := []any{"user", res.sender.Principal.String(), "client", res.sender.ClientHost, "id", q.Acknowledge}
 	res.sender.Yield(func() { err = res.losses.Acknowledge(context.WithoutCancel(res.ctx), selected, by...) })
 	res.recordCommand("Losses:"+q.Acknowledge, "acknowledge", err, oldValue("reports", decimal(len(selected))))

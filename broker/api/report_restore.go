@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -32,6 +33,6 @@ func restoredTopicReport(res *describedResource) any {
 // readRestored describes all topics of a request at once, because that may need a read from ZooKeeper. readRestoredOnce wraps it
 // in a sync.OnceValue.
 func (d *describeRequest) readRestored() map[string]diagnose.RestoredTopic {
-	names := d.existingTopics(func(configNames []string) bool { return slices.Contains(configNames, diagnose.RestoreConfig) })
+	names := d.existingTopics(func(configNames []string) bool { return slices.Contains(configNames, report.RestoreName) })
 	return d.describeRestoredTopics(d.ctx, names)
 }

@@ -6,17 +6,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/release"
-	"github.com/gracchus-mq/gracchus/protocol/accessstatus"
 	"github.com/gracchus-mq/gracchus/protocol/fault"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
-	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
-	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/accessstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/relaystatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/tierstatus"
 )
 
 // This file lists all reports, and adds them to the settings of a describedResource. The files report_*.go compute them.
@@ -31,8 +29,7 @@ const (
 	grantOnlyReport
 )
 
-// configReport is a report that DescribeConfigs returns as a read-only setting. A request must name it, so tools that
-// copy all settings do not see it. Clients ask with package configreport.
+// configReport says how this broker serves one report.
 type configReport struct {
 	resource kmsg.ConfigResourceType
 	name     string // if it ends with a dot, it is a prefix, and matches every name that begins with it
@@ -46,21 +43,21 @@ type configReport struct {
 	value func(*describedResource) any
 }
 
-const clientsReportPrefix = report.Prefix + string(report.Clients) + "."
+const clientsReportPrefix = report.QueryPrefix + string(report.Clients) + "."
 
 // configReports has all reports, in the order of the response.
 var configReports = []configReport{
 	{resource: kmsg.ConfigResourceTypeBroker, name: clientsReportPrefix, rights: prepareClientsReport, value: clientsReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: report.Prefix, rights: brokerReportRights, value: brokerReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: release.ConfigName, repeat: true, value: versionReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: diagnose.RestoreConfig, repeat: true, value: restoreReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: report.QueryPrefix, rights: brokerReportRights, value: brokerReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: report.VersionName, repeat: true, value: versionReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: report.RestoreName, repeat: true, value: restoreReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: accessstatus.ClientName, rights: whoAmIReportRights, value: whoAmIReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: accessstatus.PolicyName, rights: policyReportRights, value: policyReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: accessstatus.BrokerName, rights: policyReportRights, value: identityReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: replicastatus.DeletionsName, rights: deletionsRights, value: deletionsReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: replicastatus.ReleasePrefix, rights: deletionsRights, value: releaseReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: report.LossesPrefix, rights: prepareLossesReport, value: lossesReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: report.DamagePrefix, rights: prepareDamageReport, value: damageReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: replicastatus.LossesPrefix, rights: prepareLossesReport, value: lossesReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: replicastatus.DamagePrefix, rights: prepareDamageReport, value: damageReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: fault.ReportName, value: faultsReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ConfigName, value: mirrorBrokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ProbePrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
@@ -79,7 +76,7 @@ var configReports = []configReport{
 	{resource: kmsg.ConfigResourceTypeTopic, name: replicastatus.GapsName, rights: offsetsReportRights, value: gapsReport},
 	{resource: kmsg.ConfigResourceTypeTopic, name: replicastatus.LogStartName, rights: offsetsReportRights, value: logStartReport},
 	{resource: kmsg.ConfigResourceTypeTopic, name: replicastatus.RecordsEndName, rights: offsetsReportRights, value: recordsEndReport},
-	{resource: kmsg.ConfigResourceTypeTopic, name: diagnose.RestoreConfig, value: restoredTopicReport},
+	{resource: kmsg.ConfigResourceTypeTopic, name: report.RestoreName, value: restoredTopicReport},
 	{resource: kmsg.ConfigResourceTypeGroupConfig, name: sharestatus.ConfigName, value: shareReport,
 		doc: "The unfinished records of the partitions that this broker leads, as JSON."},
 	{resource: kmsg.ConfigResourceTypeGroupConfig, name: sharestatus.JobsPrefix, rights: jobsReportRights, value: jobsReport},
@@ -157,8 +154,7 @@ func (c *configReport) appendTo(entries []config.Entry, res *describedResource) 
 	return append(entries, e), nil
 }
 
-// mayGetLargeReport reports whether a request qualifies for a report that is large or expensive. It must ask for nothing
-// else, so that it cannot multiply the work. It must have at least version 4, because earlier versions limit a value to 32 KiB.
+// mayGetLargeReport reports whether a request qualifies for a report that is large or expensive, as package report says.
 func (res *describedResource) mayGetLargeReport() bool {
 	return res.req.IsFlexible() && res.asksOnlyForReport()
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/cluster/losses"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 const acknowledgeLossesPath = "/actions/acknowledge-losses"
@@ -31,7 +31,7 @@ func acknowledgeLosses(r *request) (*dialog, error) {
 	reportsOf := func(r *request) admin.LossReports {
 		return admin.LossReports{Client: r.client, Brokers: brokers, Patience: responseTimeout}
 	}
-	list, err := reportsOf(r).Ask(r.Context(), report.LossQuery{Limit: maxSheetRows})
+	list, err := reportsOf(r).Ask(r.Context(), replicastatus.LossQuery{Limit: maxSheetRows})
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func acknowledgeLosses(r *request) (*dialog, error) {
 			done:    outcome{Title: "The losses are acknowledged", Text: "You have acknowledged " + reports + "."},
 			details: []any{"id", list.ID, "reports", list.Total},
 			do: func(r *request) error {
-				_, err := reportsOf(r).Ask(r.Context(), report.LossQuery{Acknowledge: list.ID})
+				_, err := reportsOf(r).Ask(r.Context(), replicastatus.LossQuery{Acknowledge: list.ID})
 				if errors.Is(err, admin.ErrLossesChanged) {
 					return problem{status: http.StatusConflict, text: "Nothing was acknowledged, because the reports have changed. Look again."}
 				}
@@ -60,7 +60,7 @@ func acknowledgeLosses(r *request) (*dialog, error) {
 	return d, nil
 }
 
-func lossSheet(list report.LossList) sheet {
+func lossSheet(list diagnose.LossList) sheet {
 	s := newSheet("Topic", "Partition", "Offsets", "Loss", "Cause", "Found", "Remarks")
 	for _, l := range list.Losses {
 		partition, found := "", ""

@@ -16,7 +16,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	adminexplain "github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // change is a change of the cluster that the user has asked for in a form.
@@ -108,7 +108,7 @@ func (a *actions) doAndRecover(r *request, ch *change) (_ outcome, err error) {
 	}()
 	// The change gets its own client, whose id tells the brokers the browser's address for their audit logs.
 	browser, _, _ := net.SplitHostPort(r.RemoteAddr)
-	client, release, err := r.connectWith(kgo.ClientID(report.ConsoleActionClientPrefix + browser))
+	client, release, err := r.connectWith(kgo.ClientID(protocol.ConsoleActionClientPrefix + browser))
 	if err != nil {
 		return outcome{}, err
 	}

@@ -7,8 +7,8 @@ import (
 	"strconv"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/console/history"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 )
 
 type activityPage struct {

@@ -11,7 +11,7 @@ import templruntime "github.com/a-h/templ/runtime"
 
 import (
 	"github.com/gracchus-mq/gracchus/admin/clients"
-	"github.com/gracchus-mq/gracchus/protocol/clientstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/clientstatus"
 )
 
 func (p clientsPage) html() templ.Component {

@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/admin/schemas"
 	"github.com/gracchus-mq/gracchus/broker/internal/authlimit"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/security/audit"
 )
@@ -99,7 +99,7 @@ func ClientOptions() []kgo.Opt {
 	versions.SetMaxKeyVersion(kmsg.OffsetFetch.Int16(), 9) // later versions name topics only by their ids
 	return []kgo.Opt{
 		kgo.MaxVersions(versions),
-		kgo.ClientID(report.ConsoleClientID),
+		kgo.ClientID(protocol.ConsoleClientID),
 		admin.OwnSoftware(),
 		kgo.DisableClientMetrics(),
 		kgo.RequestRetries(2),

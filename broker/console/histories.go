@@ -8,8 +8,8 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/console/history"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 )
 
 // Each broker keeps a history in memory: time series about itself, its topics, and the groups and queues that it coordinates. This

@@ -9,7 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/peek"
 	"github.com/gracchus-mq/gracchus/broker/console/search"
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 const maxJobRows = 100

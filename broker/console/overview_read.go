@@ -13,8 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/admin/report"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // overview returns the brokers, topics and log directories of the whole cluster. The user's session caches them for some seconds.
@@ -72,7 +73,7 @@ func readBroker(ctx context.Context, client *kgo.Client, id int32, sizes *topicS
 	}
 	// Ignore the error of AskWaits, because the page Problems reports a broker that is too slow to answer.
 	s.waits, _ = admin.AskWaits(ctx, client, []int32{id}, admin.WaitsPatience)
-	findings := admin.Reports[report.Findings](ctx, client, []int32{id}, report.Query{Kind: report.Problems})[0].Report
+	findings := admin.Reports[diagnose.Findings](ctx, client, []int32{id}, report.Query{Kind: report.Problems})[0].Report
 	s.zooKeeperNotes = zooKeeperNotes(findings)
 	for i := range s.dirs {
 		isSame := func(d replicastatus.Directory) bool { return d.Path == s.dirs[i].Path }
@@ -111,7 +112,7 @@ func (s *topicSizes) add(broker int32, described []kmsg.DescribeLogDirsResponseD
 }
 
 // zooKeeperNotes returns a sentence if a broker reports that it has no connection to ZooKeeper.
-func zooKeeperNotes(findings report.Findings) (notes []string) {
+func zooKeeperNotes(findings diagnose.Findings) (notes []string) {
 	for _, p := range findings.Own {
 		if p.IsLostZooKeeper() {
 			notes = append(notes, p.What)

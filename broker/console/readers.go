@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/clients"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/report"
-	"github.com/gracchus-mq/gracchus/protocol/clientstatus"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/report/clientstatus"
 )
 
 // readers has the groups and queues that read a topic.
@@ -61,7 +61,7 @@ func (r *request) readerNames(topic string, found readers) (names []string) {
 	}
 	for _, a := range list.Applications {
 		isReading := a.Connections > 0 && slices.Contains(clients.TopicNames(a.Read), topic)
-		if isReading && !report.IsConsole(a.ClientID) && len(names) < rowsPerPage {
+		if isReading && !protocol.IsConsole(a.ClientID) && len(names) < rowsPerPage {
 			names = append(names, "client "+quote(a.ClientID)+" of "+a.User)
 		}
 	}

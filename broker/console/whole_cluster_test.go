@@ -19,9 +19,9 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/console"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 	"github.com/gracchus-mq/gracchus/security/tlsconf/tlsconftest"
 )
 

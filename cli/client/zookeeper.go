@@ -9,7 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 )
 
 // zooKeeperState is what the brokers say about their connections to ZooKeeper.
@@ -42,7 +42,7 @@ func (c *Config) askAboutZooKeeper() (z zooKeeperState) {
 		return z
 	}
 	query := report.Query{Kind: report.Problems}
-	for _, r := range admin.Reports[report.Findings](ctx, cl.Client, admin.BrokerIDs(metadata), query) {
+	for _, r := range admin.Reports[diagnose.Findings](ctx, cl.Client, admin.BrokerIDs(metadata), query) {
 		if r.Err == nil && !r.Report.Hidden { // a user without DESCRIBE on the cluster does not see the broker's own problems (Own)
 			z.brokersResponded = true
 		}

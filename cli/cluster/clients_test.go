@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/admin/clients"
-	"github.com/gracchus-mq/gracchus/protocol/clientstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/clientstatus"
 )
 
 func TestClientsOnATerminal(t *testing.T) {

@@ -23,7 +23,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // Command returns the commands for the brokers of a cluster.

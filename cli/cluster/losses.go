@@ -12,14 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 func lossesCommand(c *connect.Flags) *cobra.Command {
@@ -43,7 +43,7 @@ of that list. If another one has arrived since, it removes nothing, and fails.`,
 	cmd.Flags().Int32Var(&partition, "partition", 0, "only this partition `NUMBER` of the topic")
 	cmd.Flags().StringVar(&id, "acknowledge", "", "remove the reports of the list with this `ID`")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		q := report.LossQuery{Acknowledge: id}
+		q := replicastatus.LossQuery{Acknowledge: id}
 		if len(args) == 1 {
 			q.Topic = args[0]
 			if err := protocol.ValidateTopicName(q.Topic); err != nil {
@@ -66,14 +66,14 @@ of that list. If another one has arrived since, it removes nothing, and fails.`,
 	return cmd
 }
 
-func runLosses(ctx context.Context, cmd *cobra.Command, c *connect.Flags, cl connect.Cluster, q report.LossQuery) error {
+func runLosses(ctx context.Context, cmd *cobra.Command, c *connect.Flags, cl connect.Cluster, q replicastatus.LossQuery) error {
 	brokers, err := cl.Admin.BrokerMetadata(ctx)
 	if err != nil {
 		return err
 	}
 	const brokersPerTimeout = 2 // leaves time for another broker if one is silent
 	reports := admin.LossReports{Client: cl.Client.Client, Brokers: brokers.Brokers.NodeIDs(), Patience: c.Timeout / brokersPerTimeout}
-	var list report.LossList
+	var list diagnose.LossList
 	if q.Acknowledge == "" {
 		list, err = reports.List(ctx, q)
 	} else {
@@ -104,7 +104,7 @@ func runLosses(ctx context.Context, cmd *cobra.Command, c *connect.Flags, cl con
 	return cmdline.PrintResult(cmd, newListedLosses(list), func() error { return printLosses(cmd, c, q, list) })
 }
 
-func checkSelectionExists(ctx context.Context, cl connect.Cluster, q report.LossQuery) error {
+func checkSelectionExists(ctx context.Context, cl connect.Cluster, q replicastatus.LossQuery) error {
 	topics, err := cl.Admin.ListTopicsWithInternal(ctx, q.Topic)
 	if err != nil {
 		return err
@@ -119,7 +119,7 @@ func checkSelectionExists(ctx context.Context, cl connect.Cluster, q report.Loss
 	return topic.Err
 }
 
-func printLosses(cmd *cobra.Command, c *connect.Flags, q report.LossQuery, list report.LossList) error {
+func printLosses(cmd *cobra.Command, c *connect.Flags, q replicastatus.LossQuery, list diagnose.LossList) error {
 	if list.Total == 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "No loss is reported%s.\n", selectionText(q))
 		return nil
@@ -144,7 +144,7 @@ func printLosses(cmd *cobra.Command, c *connect.Flags, q report.LossQuery, list 
 }
 
 // lossesCommandLine returns the command that lists what q selects.
-func lossesCommandLine(q report.LossQuery) string {
+func lossesCommandLine(q replicastatus.LossQuery) string {
 	line := "gracchus cluster losses"
 	if q.Topic != "" {
 		line += " " + q.Topic
@@ -155,7 +155,7 @@ func lossesCommandLine(q report.LossQuery) string {
 	return line
 }
 
-func selectionText(q report.LossQuery) string {
+func selectionText(q replicastatus.LossQuery) string {
 	switch {
 	case q.Partition != nil:
 		return fmt.Sprintf(" for partition %d of %s", *q.Partition, q.Topic)
@@ -193,7 +193,7 @@ type listedLoss struct {
 	Detail          string    `json:"detail,omitempty"`
 }
 
-func newListedLosses(list report.LossList) ListedLosses {
+func newListedLosses(list diagnose.LossList) ListedLosses {
 	listed := ListedLosses{ID: list.ID, Losses: []listedLoss{}} // no null in JSON
 	for _, l := range list.Losses {
 		count, _ := l.Count()

@@ -10,14 +10,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 func skipDamageCommand(c *connect.Flags) *cobra.Command {
@@ -111,7 +111,7 @@ type SkippedDamage struct {
 }
 
 func printSkipped(cmd *cobra.Command, c *connect.Flags, tp protocol.TopicPartition, losses []replicastatus.Loss) error {
-	return cmdline.PrintResult(cmd, SkippedDamage{Losses: newListedLosses(report.LossList{Losses: losses}).Losses}, func() error {
+	return cmdline.PrintResult(cmd, SkippedDamage{Losses: newListedLosses(diagnose.LossList{Losses: losses}).Losses}, func() error {
 		if len(losses) == 0 {
 			return output.Write(cmd.OutOrStdout(), fmt.Sprintf("%v has lost nothing: the damage has ended otherwise\n", tp))
 		}
@@ -120,7 +120,7 @@ func printSkipped(cmd *cobra.Command, c *connect.Flags, tp protocol.TopicPartiti
 				return err
 			}
 		}
-		c.PrintNext(cmd.ErrOrStderr(), lossesCommandLine(report.LossQuery{Topic: tp.Topic, Partition: &tp.Partition}))
+		c.PrintNext(cmd.ErrOrStderr(), lossesCommandLine(replicastatus.LossQuery{Topic: tp.Topic, Partition: &tp.Partition}))
 		return nil
 	})
 }

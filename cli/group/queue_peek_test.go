@@ -9,7 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/peek"
 	"github.com/gracchus-mq/gracchus/cli/output"
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 func TestJobsFitANarrowTerminal(t *testing.T) {

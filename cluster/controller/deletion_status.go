@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // slowDeletion is how long a running broker may take to delete its replicas before it counts as stuck.

@@ -10,7 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // The command "gracchus restore" rebuilds the metadata in ZooKeeper. Afterwards nobody knows which replicas of a partition have

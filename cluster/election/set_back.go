@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/cluster/logend"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // A log that was "set back" to an older state has the doubt Outdated. It may have led before anybody noticed that. So other replicas

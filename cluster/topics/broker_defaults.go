@@ -15,7 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/dataloss"
 	"github.com/gracchus-mq/gracchus/internal/lists"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -125,14 +125,14 @@ func (m *Manager) describeBroker(ctx context.Context, id int32) ([]kmsg.Describe
 		return m.cfg.Peers.Send(ctx, peer.Target{Broker: id, Purpose: peer.ForReports}, req)
 	}
 	name := strconv.Itoa(int(id))
-	found, err := configreport.Describe(ctx, send, kmsg.ConfigResourceTypeBroker, []string{name}, nil)
+	found, err := report.Describe(ctx, send, kmsg.ConfigResourceTypeBroker, []string{name}, nil)
 	if err != nil {
 		return nil, err
 	}
 	described, isDescribed := found[name]
 	switch {
 	case !isDescribed:
-		return nil, configreport.ErrNotDescribed
+		return nil, report.ErrNotDescribed
 	case described.ErrorCode == kerr.ClusterAuthorizationFailed.Code:
 		return nil, errors.New("the brokers' user needs the right DescribeConfigs on the cluster")
 	}

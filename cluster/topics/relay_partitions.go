@@ -15,8 +15,8 @@ import (
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/relaystatus"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -130,8 +130,8 @@ func (m *Manager) relayReports(ctx context.Context, broker int32, topic string) 
 	send := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 		return m.cfg.Peers.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForReports}, req)
 	}
-	got := configreport.Ask[[]relaystatus.Partition](ctx, send, kmsg.ConfigResourceTypeTopic, relaystatus.ConfigName, topic)[topic]
-	if errors.Is(got.Err, configreport.ErrMissing) { // without a report, the broker's partitions stay unchecked
+	got := report.Ask[[]relaystatus.Partition](ctx, send, kmsg.ConfigResourceTypeTopic, relaystatus.ConfigName, topic)[topic]
+	if errors.Is(got.Err, report.ErrMissing) { // without a report, the broker's partitions stay unchecked
 		return nil, nil
 	}
 	return got.Report, got.Err

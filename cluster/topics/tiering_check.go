@@ -20,7 +20,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -167,7 +167,7 @@ func (m *Manager) askTiering(ctx context.Context, id int32) error {
 	send := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 		return m.cfg.Peers.Send(ctx, peer.Target{Broker: id, Purpose: peer.ForReports}, req)
 	}
-	on, err := configreport.IsOn(ctx, send, id, remoteconfig.BrokerEnable)
+	on, err := report.IsOn(ctx, send, id, remoteconfig.BrokerEnable)
 	if err == nil && !on {
 		return errNoTiering
 	}

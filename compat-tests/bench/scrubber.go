@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // The cells that measure the scrubber. Only this build of Gracchus takes part.
@@ -133,7 +133,7 @@ func setScrubRate(addr, rate string) error {
 			return err
 		}
 		applied := poll.Within(loadLimit).Reaches(func() bool {
-			list, err := admin.AskDamage(ctx, client, brokers.Brokers[0].NodeID, report.DamageQuery{})
+			list, err := admin.AskDamage(ctx, client, brokers.Brokers[0].NodeID, replicastatus.DamageQuery{})
 			if err != nil {
 				return false
 			}

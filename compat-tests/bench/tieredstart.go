@@ -13,8 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/tierstatus"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 )
 
@@ -114,7 +114,7 @@ func untilListed(addr, topic string, segments int) error {
 	defer w.close()
 	send := func(_ context.Context, r kmsg.Request) (kmsg.Response, error) { return w.ask(r) }
 	return poll.Within(answerLimit).Try(func() error {
-		result := configreport.Ask[[]tierstatus.Partition](context.Background(), send, kmsg.ConfigResourceTypeTopic, tierstatus.ConfigName, topic)[topic]
+		result := report.Ask[[]tierstatus.Partition](context.Background(), send, kmsg.ConfigResourceTypeTopic, tierstatus.ConfigName, topic)[topic]
 		listed := 0
 		for _, p := range result.Report {
 			if !p.Loading {

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
-	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/tierstatus"
 )
 
 // TestTieredOnSeaweedFS uses an S3 server that checks signatures. The broker begins with a wrong key: it must keep its

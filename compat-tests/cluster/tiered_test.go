@@ -26,7 +26,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
-	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/tierstatus"
 )
 
 // This file has what the tests of tiered storage share.

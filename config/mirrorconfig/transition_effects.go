@@ -3,7 +3,7 @@ package mirrorconfig
 import (
 	"fmt"
 
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // These functions adjust the settings of a mirrored topic when its state changes. Each edits and returns t, which has the new

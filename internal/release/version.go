@@ -7,10 +7,6 @@ import (
 	"strings"
 )
 
-// ConfigName is the read-only configuration in which a broker reports its version. DescribeConfigs returns it only if
-// the request names it.
-const ConfigName = "gracchus.version"
-
 // module is this module's path. Another program can have it as a dependency.
 const module = "github.com/gracchus-mq/gracchus"
 

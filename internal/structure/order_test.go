@@ -64,7 +64,7 @@ var layers = []string{
 	"admin/queues admin/relays",
 	"admin/clients admin/deadletters admin/faults admin/mirrors admin/newtopic admin/offsetreset admin/records",
 	"admin",
-	"admin/recordjson admin/report",
+	"admin/recordjson",
 	"admin/diagnose admin/explain admin/schemas admin/schemas/schemastest",
 
 	"lag",
@@ -125,7 +125,8 @@ var layers = []string{
 
 	"protocol/fault protocol/record",
 	"protocol",
-	"protocol/accessstatus protocol/apierror protocol/clientstatus protocol/configreport protocol/inflate protocol/mirrorstatus protocol/namepattern protocol/relaystatus protocol/replicastatus protocol/sharestatus protocol/tierstatus protocol/wire",
+	"protocol/apierror protocol/inflate protocol/namepattern protocol/report protocol/wire",
+	"protocol/report/accessstatus protocol/report/clientstatus protocol/report/mirrorstatus protocol/report/relaystatus protocol/report/replicastatus protocol/report/sharestatus protocol/report/tierstatus",
 
 	"internal/stableapi internal/structure internal/testkit/randomwalk",
 	"internal/testkit/poll internal/testkit/pools internal/testkit/reference internal/testkit/seeds internal/testkit/simnet internal/testkit/smallcluster internal/testkit/traffic",

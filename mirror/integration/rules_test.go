@@ -13,7 +13,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/mirrors"
 	"github.com/gracchus-mq/gracchus/config/ruleconfig"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // protect protects all topics, and sets a name pattern and bounds that the topic t breaks.

@@ -22,9 +22,9 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 const accept, release, reject, renew = 1, 2, 3, 4
@@ -348,8 +348,8 @@ func TestRights(t *testing.T) {
 		if p := fetch(alice, "a").Topics[0].Partitions[0]; len(p.AcquiredRecords) != 1 || len(c.status(alice, 1)) != 1 {
 			t.Errorf("with all rights: %+v", p)
 		}
-		members := func() configreport.Result[sharestatus.Group] {
-			return configreport.Ask[sharestatus.Group](c.ctx, alice.Broker(1).Request, kmsg.ConfigResourceTypeGroupConfig, sharestatus.GroupName, "other")["other"]
+		members := func() report.Result[sharestatus.Group] {
+			return report.Ask[sharestatus.Group](c.ctx, alice.Broker(1).Request, kmsg.ConfigResourceTypeGroupConfig, sharestatus.GroupName, "other")["other"]
 		}
 		if got := members(); !errors.Is(got.Err, kerr.ClusterAuthorizationFailed) {
 			t.Errorf("a client gets the report of members: %+v", got)

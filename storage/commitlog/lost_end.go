@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // This file finds the true end of a log whose disk may have lost synced records: those below the recovery point.

@@ -1,7 +1,7 @@
 package commitlog
 
 import (
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // A consumer that has read all records often stays before the transaction markers that follow them. When retention deletes these

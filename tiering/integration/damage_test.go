@@ -10,7 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/tierstatus"
 	"github.com/gracchus-mq/gracchus/storage/damagetest"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 	"github.com/gracchus-mq/gracchus/storage/vfs"

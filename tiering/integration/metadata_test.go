@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
-	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/tierstatus"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 )
 

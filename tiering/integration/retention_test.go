@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
-	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/tierstatus"
 )
 
 const segmentBytes, retentionBytes = 1500, 4000

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 // Interval is the time between two samples.

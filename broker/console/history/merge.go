@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 )
 
 // This file turns the samples of one broker into a report, and merges the reports of all brokers. Values[q][i] is quantity q at

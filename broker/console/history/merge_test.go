@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 )
 
 // reported returns the series of a broker whose clock shows now. The first sample is from the second first.

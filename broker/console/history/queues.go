@@ -3,7 +3,7 @@ package history
 import (
 	"math"
 
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 // The quantities that the history records for a queue. Each constant is an index into the values of a sample.

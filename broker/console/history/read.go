@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 )
 
 // Samples are the points of a span, the oldest first.

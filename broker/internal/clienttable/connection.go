@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/clientstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/clientstatus"
 )
 
 // maxChanges is how often a connection may change its identity. Afterwards it stays with its application. Without this limit,

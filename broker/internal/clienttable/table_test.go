@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/clientstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/clientstatus"
 )
 
 var start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/protocol/accessstatus"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/accessstatus"
 	"github.com/gracchus-mq/gracchus/security/authn"
 )
 
@@ -72,7 +72,7 @@ func (i *Identity) ask(ctx context.Context, other cluster.Broker, listener strin
 		return roundTrip(req)
 	}
 	const resource = "" // in place of a broker id; the broker that receives the request answers it
-	byResource := configreport.Ask[accessstatus.Client](ctx, send, kmsg.ConfigResourceTypeBroker, accessstatus.ClientName, resource)
+	byResource := report.Ask[accessstatus.Client](ctx, send, kmsg.ConfigResourceTypeBroker, accessstatus.ClientName, resource)
 	got := byResource[resource]
 	return got.Report, got.Err
 }

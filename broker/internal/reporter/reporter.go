@@ -1,5 +1,4 @@
-// Package reporter writes this broker's reports about itself, for the console and "gracchus doctor". Their types are in
-// admin/report.
+// Package reporter writes this broker's reports about itself, for the console and "gracchus doctor".
 package reporter
 
 import (
@@ -9,11 +8,11 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/console/history"
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/lag"
-	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/report"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -73,7 +72,7 @@ func (r *Reporter) skips(name string, mayDescribe describeCheck) (list report.Sk
 			list.Omitted++
 			continue
 		}
-		list.Skips = append(list.Skips, diagnose.Skip{Group: loss.Group, Topic: loss.Topic, Records: loss.Skipped})
+		list.Skips = append(list.Skips, report.Skip{Group: loss.Group, Topic: loss.Topic, Records: loss.Skipped})
 	}
 	return list
 }
@@ -113,8 +112,8 @@ func activity(past *history.History, span history.Span, mayDescribe describeChec
 }
 
 // findings returns the problems that this broker knows: its own, and the groups whose lag grows.
-func (r *Reporter) findings(mayDescribe describeCheck) report.Findings {
-	f := report.Findings{Hidden: !mayDescribe(acl.Cluster, acl.ClusterName)}
+func (r *Reporter) findings(mayDescribe describeCheck) diagnose.Findings {
+	f := diagnose.Findings{Hidden: !mayDescribe(acl.Cluster, acl.ClusterName)}
 	if !f.Hidden {
 		local := r.Local()
 		f.Own = local.Problems(time.Now())

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // Compaction at the source leaves gaps in the offsets. A gap is "doubtful" if the source's cleaner has had enough time to

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // quietTime is how long the source may be silent before a partition that had all records counts as behind. A healthy source

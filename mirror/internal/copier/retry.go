@@ -6,7 +6,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // A partition that cannot be copied from the source cluster leaves its fetcher, and waits in Copier.waiting for a growing pause.

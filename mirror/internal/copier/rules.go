@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // This file decides whether the source's batches continue the log "here", in this cluster. It does no I/O. An error from

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 func batchAt(t testing.TB, offset int64, epoch int32) []byte {

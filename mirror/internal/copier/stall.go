@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // This file detects stalled partitions: those that are behind the source, and whose high watermark here does not move. The

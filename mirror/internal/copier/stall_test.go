@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 // A partition has not committed a record for a minute, and the source has more.

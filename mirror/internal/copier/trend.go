@@ -3,7 +3,7 @@ package copier
 import (
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 const (

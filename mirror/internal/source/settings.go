@@ -10,7 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/report"
 )
 
 // Settings are the effective settings that a topic or a group has at the source.
@@ -73,7 +73,7 @@ func (c *Client) CopiesOurACLs(ctx context.Context) bool {
 func (c *Client) describeSettings(
 	ctx context.Context, kind kmsg.ConfigResourceType, resources, names []string, isCopied func(name, value string) bool,
 ) map[string]Settings {
-	described, err := configreport.Describe(ctx, c.send, kind, resources, names)
+	described, err := report.Describe(ctx, c.send, kind, resources, names)
 	all := make(map[string]Settings, len(resources))
 	for _, resource := range resources {
 		r := described[resource]

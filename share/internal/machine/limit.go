@@ -3,7 +3,7 @@ package machine
 import (
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 // This file keeps a queue from taking new records while its broker or its share coordinator is short of memory.

@@ -3,7 +3,7 @@ package machine
 import (
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 

@@ -3,7 +3,7 @@ package member
 import (
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
 // This file has both sides of the exchange between a claiming broker and the others.

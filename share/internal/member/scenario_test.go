@@ -9,7 +9,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/testkit/randomwalk"
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 

@@ -1,6 +1,6 @@
 package queue
 
-import "github.com/gracchus-mq/gracchus/protocol/sharestatus"
+import "github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 
 // This file applies share.partition.max.record.locks, the limit of locks. At that limit a queue delivers no new records.
 //

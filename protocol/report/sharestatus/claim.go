@@ -11,8 +11,7 @@ import (
 // Sometimes a member of a share group must get a record alone, while it holds no other record from any broker. The broker with
 // that record then "claims" the member: it asks the other brokers to give the member nothing meanwhile.
 
-// ClaimPrefix begins the name of a pseudo-setting that carries a [Claim]. The sender asks for that setting with DescribeConfigs for
-// a GROUP resource, and the setting's value in the response is a [Claimed]. Only brokers may send it.
+// ClaimPrefix begins the name of a command that carries a [Claim]. Its value is a [Claimed]. Only brokers may send it.
 const ClaimPrefix = "gracchus.share.claim."
 
 // Claim asks a broker to give a member no records for a few seconds. The sender can then give the member a record while

@@ -2,8 +2,7 @@ package sharestatus
 
 import "slices"
 
-// GroupName is the name of the configuration that a broker asks a group's coordinator for with DescribeConfigs. Its value is a
-// [Group] as JSON. Only brokers may ask for it.
+// GroupName is the report of a group's coordinator. Its value is a [Group]. Only brokers may ask for it.
 const GroupName = "gracchus.share.group"
 
 // Group is what the leaders of partitions need to know of a share group. It is empty if there is no such group.

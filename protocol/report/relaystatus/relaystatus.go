@@ -1,15 +1,11 @@
-// Package relaystatus describes what the leader of a relay partition reports about it. It is not a promised API. Package relay
-// defines the words of relays.
+// Package relaystatus describes what the leader of a relay partition reports about it. Package relay defines the words of relays.
 //
 // If no decision on a half message comes, the leader asks for one with a record that is called a check. The records to forward
 // to one target partition wait in a queue. A record that cannot be forwarded goes to the "failed topic", which the settings of
 // the relay topic name.
-//
-// The report [ConfigName] of a relay topic (see package configreport) is a JSON array of [Partition], with the partitions that
-// this broker leads.
 package relaystatus
 
-// ConfigName is the name under which DescribeConfigs returns the report.
+// ConfigName is the report on a relay topic. It has a [Partition] for each partition that the broker leads.
 const ConfigName = "gracchus.relay.status"
 
 // The values of Partition.State.

@@ -1,4 +1,4 @@
-package configreport
+package report
 
 import (
 	"context"

@@ -1,11 +1,8 @@
-// Package tierstatus describes what the leader of a tiered partition reports about the uploads of its segments. The format may
-// change between releases. Package tiering defines the words.
-//
-// The report [ConfigName] of a tiered topic (see package configreport) is a JSON array of [Partition], with the partitions that
-// this broker leads.
+// Package tierstatus describes what the leader of a tiered partition reports about the uploads of its segments. Package tiering
+// defines the words.
 package tierstatus
 
-// ConfigName is the name under which DescribeConfigs returns the report.
+// ConfigName is the report on a tiered topic. It has a [Partition] for each partition that the broker leads.
 const ConfigName = "gracchus.remote.status"
 
 // Partition is the report about one partition. Times are Unix times in ms.

@@ -2,7 +2,7 @@ package replicastatus
 
 import "slices"
 
-// The names of the controller's reports on the deletions of topics. Both have the type Deletions. See package configreport.
+// The names of the controller's reports on the deletions of topics. Both have the type Deletions.
 const (
 	DeletionsName = "gracchus.deletions"
 	// ReleasePrefix, followed by a broker's id, is a command. The deletions go on without that broker if it is down, or has deleted
@@ -12,10 +12,8 @@ const (
 
 // Deletions is the controller's report on the topics that are being deleted. The metadata no longer has them.
 type Deletions struct {
-	// Denied says that the sender lacks the right. An authorization error would be ambiguous, because brokers that do not know
-	// this report give it too.
-	Denied bool       `json:"denied,omitempty"`
-	Error  string     `json:"error,omitempty"` // why there is no result, for example because the broker is not the controller
+	Denied bool       `json:"denied,omitempty"` // the sender lacks the right
+	Error  string     `json:"error,omitempty"`  // why there is no result, for example because the broker is not the controller
 	Topics []Deletion `json:"topics,omitempty"`
 }
 

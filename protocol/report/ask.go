@@ -1,10 +1,4 @@
-// Package configreport asks brokers for the reports that Gracchus adds to DescribeConfigs. Its API may change in any release.
-//
-// A report is a read-only setting of a broker, a topic or a group, and its value is JSON. A broker returns it only to a request
-// that names it. Kafka and earlier releases leave out the names that they do not know. A command is a report that makes the
-// broker act, and whose value is the outcome. broker/api/reports.go lists the reports, and the rights that a client needs for
-// each.
-package configreport
+package report
 
 import (
 	"context"

@@ -1,8 +1,5 @@
 // Package accessstatus has the reports that let a client check, before it changes ACLs or users,
-// whether the change would lock out itself or the brokers. It is not a promised API.
-//
-// Package configreport defines the word report. To get one, a client sends DescribeConfigs for one BROKER resource, and names
-// one report.
+// whether the change would lock out itself or the brokers. A request must name only one of them.
 package accessstatus
 
 const (

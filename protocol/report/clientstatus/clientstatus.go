@@ -1,8 +1,7 @@
-// Package clientstatus describes what a broker reports about the applications that use it. It is not a promised API.
+// Package clientstatus describes what a broker reports about the applications that use it.
 //
-// An "application" is a set of connections with the same [Identity]. A tool asks a broker for a [Report] with a query of package
-// admin/report. The query has the kind report.Clients, and carries an encoded [Filter] in place of a name.
-// Times are given as ages, so the clocks of the hosts need not agree.
+// An "application" is a set of connections with the same [Identity]. The query for a [Report] has the kind report.Clients, and
+// carries an encoded [Filter] in place of a name. Times are given as ages, so the clocks of the hosts need not agree.
 package clientstatus
 
 import (
@@ -23,9 +22,7 @@ const (
 
 // Report is the report of one broker.
 type Report struct {
-	// Denied means that the user lacks the DESCRIBE right on the cluster. An authorization error would be ambiguous, because
-	// brokers that do not know this report respond with such an error too.
-	Denied        bool          `json:"denied,omitempty"`
+	Denied        bool          `json:"denied,omitempty"` // the user lacks DESCRIBE on the cluster
 	UptimeSeconds int64         `json:"uptimeSeconds"`
 	Applications  []Application `json:"applications"`
 	// Omitted counts the applications that match the filter, but do not fit the response.

@@ -1,8 +1,7 @@
-// Package mirrorstatus has what brokers report about mirrors. Package mirror defines the words of mirrors. The package is not a
-// promised API, but brokers and commands of different releases exchange its values.
+// Package mirrorstatus has what brokers report about mirrors. Package mirror defines the words of mirrors.
 package mirrorstatus
 
-// The names of the reports. A client asks for a report as a read-only setting in DescribeConfigs (see package configreport).
+// The names of the reports.
 const (
 	// ConfigName is the main report. For a broker, its value is a Broker. For a topic, it is a list
 	// of the Partitions that the broker leads.

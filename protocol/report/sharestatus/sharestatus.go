@@ -1,14 +1,10 @@
-// Package sharestatus describes what the leader of a partition reports about a share group. Other projects cannot rely on its
-// API. Package share defines the words of queues.
-//
-// The report [ConfigName] of a GROUP resource (see package configreport) is a JSON array of [Partition], with the partitions
-// that this broker leads.
+// Package sharestatus describes what the leader of a partition reports about a share group. Package share defines the words of queues.
 //
 // A leader loads a partition's state at the group's first fetch at the latest. Until then the report
 // does not have the partition, and a client should count the partition's whole lag as Ready.
 package sharestatus
 
-// ConfigName is the name under which DescribeConfigs returns the report.
+// ConfigName is the report on a share group. It has a [Partition] for each partition that the broker leads.
 const ConfigName = "gracchus.share.status"
 
 // ResendPrefix and the name of a share group form the transactional id with which its dead letters are sent back.

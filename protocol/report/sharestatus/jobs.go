@@ -8,11 +8,7 @@ import (
 	"strings"
 )
 
-// Kafka's protocol has no request that lists jobs, so a client asks for them with DescribeConfigs. It encodes a [JobsQuery] as
-// the name of a setting of the group, and gets a report, [Jobs], as that setting's value in JSON.
-
-// JobsPrefix begins the name of that setting. The request must have version 4 or later, because earlier versions limit a value
-// to 32 KiB. It must ask for nothing else, so that one request cannot multiply the broker's work.
+// JobsPrefix begins the name of the report on a queue's jobs. A [JobsQuery] follows, and the value is a [Jobs].
 const JobsPrefix = "gracchus.share.jobs."
 
 const (
