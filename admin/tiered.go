@@ -186,7 +186,7 @@ func readTierOffsets(ctx context.Context, leader kmsg.Requestor, led map[string]
 			p.State = diagnose.TierOffsetsOnly
 			p.LocalStart = start
 			if offset, found := uploaded[name][p.ID()]; found {
-				p.Copied = offset
+				p.Uploaded = offset
 			}
 		}
 	}

@@ -28,7 +28,7 @@ func TestTieredPartitionWithoutReport(t *testing.T) {
 	for version, want := range map[int16]string{9: "offsets-only 40 59 -1", 8: "offsets-only 40 -1 -1", 7: "unknown -1 -1 -1"} {
 		p := diagnose.NewTieredPartition(0, 1, nil)
 		readTiers(t.Context(), kafkaLeader{version}, map[string][]*diagnose.TieredPartition{"events": {&p}})
-		if got := fmt.Sprintf("%s %d %d %d", p.State, p.LocalStart, p.Copied, p.RemoteBytes); got != want {
+		if got := fmt.Sprintf("%s %d %d %d", p.State, p.LocalStart, p.Uploaded, p.RemoteBytes); got != want {
 			t.Errorf("version %d: got %s, want %s", version, got, want)
 		}
 		if unknownFacts := UnknownTiers([]diagnose.TieredTopic{{Name: "events", Partitions: []diagnose.TieredPartition{p}}}); len(unknownFacts) != 1 {

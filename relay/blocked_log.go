@@ -58,7 +58,7 @@ func (b *blockedLogger) update(m *machine.Machine, nowMS int64) {
 			level = slog.LevelError
 			what = "the failed topic or the check topic takes no records; they wait, and no half message expires"
 		}
-		b.logger.Log(context.Background(), level, what, "target", q.Topic, "target_partition", q.Partition, "copies", q.Copies,
+		b.logger.Log(context.Background(), level, what, "target", q.Topic, "target_partition", q.Partition, "copies", q.Records,
 			"since", time.Duration(nowMS-q.SinceMS)*time.Millisecond, "err", q.Error)
 		b.loggedMS = nowMS
 		logged[q.Topic] = true

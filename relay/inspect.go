@@ -112,7 +112,7 @@ func findStart(ctx context.Context, reader produce.Reader, f *machine.Finding) (
 // recordLoss reports lost records that cannot be forwarded again. It tries until that succeeds or ctx ends.
 func (r *runner) recordLoss(ctx context.Context, loss machine.Loss) applyFunc {
 	report := replicastatus.Loss{
-		Kind:      replicastatus.LostRelayCopies,
+		Kind:      replicastatus.LostForwardedRecords,
 		Topic:     loss.Target.Topic,
 		Partition: loss.Target.Partition,
 		From:      loss.From,

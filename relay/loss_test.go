@@ -158,7 +158,7 @@ func TestLostRecordsWithoutOriginalsAreReported(t *testing.T) {
 		c.wantInOrder("0 3")
 		losses, err := c.Nodes[0].Broker().Parts().Losses.List(c.ctx)
 		c.must(err)
-		losses = slices.DeleteFunc(losses, func(l replicastatus.Loss) bool { return l.Kind != replicastatus.LostRelayCopies })
+		losses = slices.DeleteFunc(losses, func(l replicastatus.Loss) bool { return l.Kind != replicastatus.LostForwardedRecords })
 		if len(losses) != 1 || losses[0].Topic != "target" || losses[0].From != 1 || losses[0].To != 3 || !losses[0].Certain() {
 			t.Errorf("the reports are %+v", losses)
 		}

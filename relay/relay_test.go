@@ -300,7 +300,7 @@ func TestTargetWithTooFewReplicas(t *testing.T) {
 		c.awaitSettings()
 		c.produce(message("a"), message("b"))
 		p := c.awaitStatus(func(p relaystatus.Partition) bool {
-			return len(p.Blocked) == 1 && p.Blocked[0].Topic == "careful" && p.Blocked[0].Copies == 2
+			return len(p.Blocked) == 1 && p.Blocked[0].Topic == "careful" && p.Blocked[0].Records == 2
 		})
 		if p.Ready != 2 {
 			t.Errorf("the report is %+v", p)

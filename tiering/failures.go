@@ -22,7 +22,7 @@ var failureMessages = map[string]string{
 	tierstatus.Load: "cannot load the list of remote segments; it will be tried again",
 	tierstatus.Continue: "the leader has no log of a tiered partition, and cannot find the end of its remote records; " +
 		"producers and consumers wait, and it will be tried again",
-	tierstatus.Copy:   "cannot copy to tiered storage; the segments stay on the disk, and it will be tried again",
+	tierstatus.Upload: "cannot copy to tiered storage; the segments stay on the disk, and it will be tried again",
 	tierstatus.Delete: "cannot delete remote segments; it will be tried again",
 }
 

@@ -42,7 +42,7 @@ func (t *task) status() (s tierstatus.Partition, ok bool) {
 		Loading:    table == nil || !t.hasReconciled.Load(),
 		Start:      log.StartOffset(),
 		LocalStart: log.LocalStartOffset(),
-		Copied:     log.Tier.Uploaded(),
+		Uploaded:   log.Tier.Uploaded(),
 		End:        log.EndOffset(),
 		LocalBytes: log.Size(),
 		Failures:   t.failures.list(),

@@ -134,7 +134,7 @@ func (t *task) runRound(ctx context.Context) (more bool) {
 		return false
 	}
 	moreUploads, err := t.uploader.run(ctx, r)
-	t.report(tierstatus.Copy, err)
+	t.report(tierstatus.Upload, err)
 	moreDeletions := t.expire(ctx, r)
 	return moreDeletions || moreUploads
 }

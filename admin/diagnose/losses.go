@@ -120,7 +120,7 @@ func (c reportCause) describe(sum *lossSum, id string) Problem {
 		p.Check = CheckIncompleteTransaction
 		what = fmt.Sprintf("%s %s a part", text.Count(n, "transaction"), verb)
 		remedy = "compare the records of these producers in all their topics"
-	case replicastatus.LostRelayCopies:
+	case replicastatus.LostForwardedRecords:
 		what = fmt.Sprintf("Relay topics %s copies for %s", strings.Replace(verb, "has", "have", 1), text.Count(n, "partition"))
 	default:
 		what = fmt.Sprintf("The brokers report %s", text.CountAs(sum.losses, "other "+certaintyOf(c.certain)+" loss",

@@ -20,7 +20,7 @@ func TestLossesAreGroupedByEvent(t *testing.T) {
 		}
 	}
 	losses = append(losses,
-		replicastatus.Loss{Kind: replicastatus.LostRelayCopies, Topic: "r", Proven: true, Time: losses[17].Time},
+		replicastatus.Loss{Kind: replicastatus.LostForwardedRecords, Topic: "r", Proven: true, Time: losses[17].Time},
 		replicastatus.Loss{Kind: replicastatus.LostOther, Time: losses[17].Time, Merged: replicastatus.Merged{Count: 9, Since: losses[17].Time}})
 	problems := Losses(losses, "id")
 	checkLevels(t, problems)

@@ -174,7 +174,7 @@ func blockedTargets(t *RelayTopic) (problems []Problem) {
 				targets = append(targets, one)
 			}
 			one.blockedMS = max(one.blockedMS, blockedForMS(p, b))
-			one.records += b.Copies
+			one.records += b.Records
 			one.partitions = append(one.partitions, BlockedName(b))
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 func TestRelays(t *testing.T) {
 	blocked := func(topic string, sinceMS int64) relaystatus.Blocked {
-		return relaystatus.Blocked{Topic: topic, Partition: 2, Copies: 7, SinceMS: sinceMS, Error: "too few replicas"}
+		return relaystatus.Blocked{Topic: topic, Partition: 2, Records: 7, SinceMS: sinceMS, Error: "too few replicas"}
 	}
 	for name, test := range map[string]struct {
 		report  relaystatus.Partition // of both partitions

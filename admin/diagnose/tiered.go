@@ -59,7 +59,7 @@ var tierOperations = map[string]tierOperation{
 	tierstatus.Load: {Failure, "load the list of remote segments", "Nothing is copied, and consumers of remote records wait."},
 	// A leader without a local log looks for the end of the remote records, in order to continue the log from there.
 	tierstatus.Continue: {Failure, "continue the lost logs", "Producers and consumers wait."},
-	tierstatus.Copy:     {Warning, "copy segments", "They stay on the disks, which fill up."},
+	tierstatus.Upload:   {Warning, "copy segments", "They stay on the disks, which fill up."},
 	tierstatus.Read:     {Failure, "read remote segments", "Consumers of these records wait."},
 	tierstatus.Delete:   {Warning, "delete remote segments", "The store keeps them beyond their retention."},
 }
@@ -119,7 +119,7 @@ func lateUploads(topics []TieredTopic, now time.Time) []Problem {
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			fails := slices.ContainsFunc(p.Failures, func(f tierstatus.Failure) bool {
-				return f.Operation == tierstatus.Copy || f.Operation == tierstatus.Load
+				return f.Operation == tierstatus.Upload || f.Operation == tierstatus.Load
 			})
 			if waited := p.waited(now); waited >= leastBehind && !fails {
 				found.add(p.Unstable, t.partitionNamer(p))

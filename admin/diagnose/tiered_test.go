@@ -84,7 +84,7 @@ func TestTieredProblems(t *testing.T) {
 }
 
 func TestTieredSizes(t *testing.T) {
-	topics := tieredTopic(tierstatus.Partition{LocalStart: 60, Copied: 89, End: 100, LocalBytes: 400, RemoteBytes: 900, BehindBytes: 50},
+	topics := tieredTopic(tierstatus.Partition{LocalStart: 60, Uploaded: 89, End: 100, LocalBytes: 400, RemoteBytes: 900, BehindBytes: 50},
 		tierstatus.Partition{Loading: true, End: 1, LocalBytes: 7})
 	if got, want := SumTiers(topics...), (TierTotal{400, 900, 50, 1}); got != want {
 		t.Errorf("sums %+v, want %+v", got, want)

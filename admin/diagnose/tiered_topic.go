@@ -82,7 +82,7 @@ func NewTieredPartition(id, leader int32, replicas []int32) TieredPartition {
 }
 
 func (p *TieredPartition) clearRemote() {
-	p.Copied = Unknown
+	p.Uploaded = Unknown
 	p.RemoteBytes = Unknown
 	p.RemoteSegments = Unknown
 	p.BehindBytes = Unknown
@@ -130,7 +130,7 @@ func (p *TieredPartition) LogBytes() int64 {
 	if localRecords <= 0 {
 		return p.RemoteBytes
 	}
-	firstLocalOnly := p.Copied + 1 // Copied is the highest offset in the remote store
+	firstLocalOnly := p.Uploaded + 1 // Uploaded is the highest offset in the remote store
 	localOnlyRecords := min(max(p.End-firstLocalOnly, 0), localRecords)
 	return p.RemoteBytes + int64(float64(p.LocalBytes)*float64(localOnlyRecords)/float64(localRecords))
 }

@@ -154,7 +154,7 @@ func notesOf(t *diagnose.RelayTopic) (notes []string) {
 		}
 		for _, b := range p.Blocked {
 			notes = append(notes, fmt.Sprintf("Partition %d: %s has blocked for %s, with %d to copy: %s",
-				p.Partition.Partition, diagnose.BlockedName(b), cmdline.FormatMS(time.Now().UnixMilli()-b.SinceMS), b.Copies, b.Error))
+				p.Partition.Partition, diagnose.BlockedName(b), cmdline.FormatMS(time.Now().UnixMilli()-b.SinceMS), b.Records, b.Error))
 		}
 	}
 	total, _ := t.Total()

@@ -38,7 +38,7 @@ func newDescribedTiers(p diagnose.TieredPartition) *describedTiers {
 	return &describedTiers{
 		State:            p.State,
 		LocalStartOffset: output.Known(p.LocalStart),
-		UploadedOffset:   output.Known(p.Copied),
+		UploadedOffset:   output.Known(p.Uploaded),
 		LocalBytes:       output.Known(p.LocalBytes),
 		RemoteBytes:      output.Known(p.RemoteBytes),
 		RemoteSegments:   output.Known(p.RemoteSegments),

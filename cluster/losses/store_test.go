@@ -100,8 +100,8 @@ func TestRepeatedReportIsStoredOnce(t *testing.T) {
 			{Topic: "t", TopicID: "a", From: 60, Partition: 1},
 			{Topic: "t", TopicID: "a", From: 60, Kind: replicastatus.LostTransactionPart, TransactionalID: "x"},
 			{Topic: "t", TopicID: "a", From: 60, Kind: replicastatus.LostTransactionPart, TransactionalID: "x", ProducerID: 1},
-			{Topic: "t", Kind: replicastatus.LostRelayCopies, Detail: "of one relay topic"},
-			{Topic: "t", Kind: replicastatus.LostRelayCopies, Detail: "of another"},
+			{Topic: "t", Kind: replicastatus.LostForwardedRecords, Detail: "of one relay topic"},
+			{Topic: "t", Kind: replicastatus.LostForwardedRecords, Detail: "of another"},
 			{Kind: replicastatus.LostTransactionPart, TransactionalID: strings.Repeat("\xffä", 10_000)},
 		}
 		one.record(others...)

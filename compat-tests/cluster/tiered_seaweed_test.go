@@ -39,7 +39,7 @@ func TestTieredOnSeaweedFS(t *testing.T) {
 	m, broker, objects := c.Member(1), client(t, c.Addrs()), openBucket(t, store)
 	create(t, broker, topic, 1, 1, topicSettings(coldSettings("segment.bytes=12000000")...))
 	produceBytes(t, broker, topic, 1, 13_000)
-	awaitFailure(t, broker, topic, tierstatus.Copy, tierstatus.Denied)
+	awaitFailure(t, broker, topic, tierstatus.Upload, tierstatus.Denied)
 	m.WaitFor("level=(WARN|ERROR).*SignatureDoesNotMatch", tieredPatience)
 	if said, err := runCommand(t, m, "doctor"); err == nil || !strings.Contains(said, "SignatureDoesNotMatch") {
 		t.Errorf("doctor does not report the wrong key: error %v\n%s", err, said)

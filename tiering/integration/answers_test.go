@@ -43,7 +43,7 @@ func TestTieredFailedUploadInADirectoryBucket(t *testing.T) {
 		c.store.SetKind(buckettest.Directory)
 		c.fail(http.MethodPut, "manifest", buckettest.Denied)
 		values := c.write("kept", 35)
-		c.reports(tierstatus.Copy, tierstatus.Denied, "")
+		c.reports(tierstatus.Upload, tierstatus.Denied, "")
 		c.store.Inject(nil)
 		c.has(0, 30, 3)
 		c.recovers()

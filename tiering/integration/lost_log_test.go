@@ -87,7 +87,7 @@ func (c *tieredCase) hasUploadedPast(start, offset int64) {
 	if len(bases) == 0 || bases[0] != start || len(slices.Compact(slices.Clone(bases))) != len(bases) {
 		c.T.Fatalf("the remote segments begin at %v, want each once from %d on", bases, start)
 	}
-	c.has(start, c.status().Copied+1, len(bases))
+	c.has(start, c.status().Uploaded+1, len(bases))
 }
 
 // continues checks that new records follow the 30 uploaded ones of fill, and do not get the offsets of the 5 others.
@@ -251,7 +251,7 @@ func TestTieredLostLogSurvivesCrashes(t *testing.T) {
 				return false
 			}
 			skipsLostOffsets := log.EndOffset() >= 14
-			return c.status().Copied == 9 && log.StartOffset() == 0 && skipsLostOffsets && log.LastStableOffset() == log.EndOffset()
+			return c.status().Uploaded == 9 && log.StartOffset() == 0 && skipsLostOffsets && log.LastStableOffset() == log.EndOffset()
 		}
 
 		var mu sync.Mutex

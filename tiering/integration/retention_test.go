@@ -55,7 +55,7 @@ func (s *tieredCluster) checkRetained(partition int32) bool {
 	if !s.WithinEvery(time.Second, tierLimit, fmt.Sprint("the store has only the remote segments of partition ", partition), func() bool {
 		before, objects := p, strings.Count(strings.Join(s.objects(), " "), fmt.Sprintf("/%d/", partition))
 		p = s.statusOf(partition)
-		rests := p.Start == before.Start && p.End == before.End && p.Copied == before.Copied && p.BehindSegments == 0
+		rests := p.Start == before.Start && p.End == before.End && p.Uploaded == before.Uploaded && p.BehindSegments == 0
 		return rests && !p.Loading && len(p.Failures) == 0 && int64(objects) == 3*p.RemoteSegments
 	}) {
 		s.Note("the store has %q, and the leader reports %+v", s.objects(), p)

@@ -65,7 +65,7 @@ func (p *Partition) Pending() int64 { return p.Undecided + p.Waiting + p.Ready +
 type Blocked struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"` // −1 if the topic's partitions are not known
-	Copies    int64  `json:"copies"`
+	Records   int64  `json:"copies"`
 	SinceMS   int64  `json:"sinceMs"`
 	Error     string `json:"error"`
 }

@@ -51,8 +51,8 @@ const (
 	LostRecords LossKind = ""
 	// LostTransactionPart means that a transaction has lost records or its outcome, so it may not be atomic.
 	LostTransactionPart LossKind = "transaction"
-	// LostRelayCopies means that a target lacks records which its relay topic cannot forward again.
-	LostRelayCopies LossKind = "relay-copies"
+	// LostForwardedRecords means that a target lacks records which its relay topic cannot forward again.
+	LostForwardedRecords LossKind = "relay-copies"
 	// LostOther stands for reports whose details are gone. Detail says why.
 	LostOther LossKind = "other"
 )

@@ -57,7 +57,7 @@ func (l Loss) Certainty() string {
 func (l Loss) Remarks() string {
 	var remarks []string
 	switch {
-	case l.Kind == LostRelayCopies:
+	case l.Kind == LostForwardedRecords:
 		remarks = append(remarks, "copies of a relay topic")
 	case l.TransactionalID != "":
 		remarks = append(remarks, fmt.Sprintf("transaction %q", l.TransactionalID))

@@ -8,13 +8,13 @@ const ConfigName = "gracchus.remote.status"
 // Partition is the report about one partition. Times are Unix times in ms.
 type Partition struct {
 	Partition int32 `json:"partition"`
-	// Loading means that the leader has not yet read the list of remote segments. Copied and the
+	// Loading means that the leader has not yet read the list of remote segments. Uploaded and the
 	// fields Remote* and Behind* are unknown then.
 	Loading bool `json:"loading,omitempty"`
 
 	Start      int64 `json:"start"`      // the log start offset
 	LocalStart int64 `json:"localStart"` // the first offset on the leader's disk
-	Copied     int64 `json:"copied"`     // the highest offset in the store, or −1
+	Uploaded   int64 `json:"copied"`     // the highest offset in the store, or −1
 	End        int64 `json:"end"`        // the log end offset
 
 	LocalBytes     int64 `json:"localBytes"`
@@ -43,7 +43,7 @@ type Failure struct {
 // The values of Failure.Operation.
 const (
 	Load   = "load"   // reading the list of remote segments
-	Copy   = "copy"   // uploading a segment
+	Upload = "copy"   // uploading a segment
 	Read   = "read"   // reading records from the store
 	Delete = "delete" // deleting segments in the store
 	// Continue is what a leader without a local log does: it looks for the end of the remote

@@ -304,7 +304,7 @@ func TestBlockedTargetHoldsUpNoOther(t *testing.T) {
 	w.want("out", "a", "b")
 	w.wantPending(2)
 	counts := w.machine.Counts()
-	if b := w.machine.Blocked(); len(b) != 1 || b[0].Topic != "down" || b[0].Copies != 2 || counts.Report(w.log.end, w.now).OverdueMS != 10_000 {
+	if b := w.machine.Blocked(); len(b) != 1 || b[0].Topic != "down" || b[0].Records != 2 || counts.Report(w.log.end, w.now).OverdueMS != 10_000 {
 		t.Errorf("blocked are %+v, and the counts are %+v", b, counts)
 	}
 	w.topics["down"].down = false

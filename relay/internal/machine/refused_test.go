@@ -23,7 +23,7 @@ func TestRefusedFailureHoldsUpNoOthers(t *testing.T) {
 			w.produce(plain("k", "c"), half("d"))
 			w.pass(10_000)
 			w.want("failed", "a unrouted", "b unrouted", "c unrouted", "d expired")
-			if b := w.machine.Blocked(); len(b) != 1 || b[0].Copies != 2 || w.now-b[0].SinceMS < 9000 {
+			if b := w.machine.Blocked(); len(b) != 1 || b[0].Records != 2 || w.now-b[0].SinceMS < 9000 {
 				t.Errorf("the blocked queues are %+v, want two records since the load", b)
 			}
 			c.failed.maxBytes, c.failed.compacted = 0, false

@@ -94,7 +94,7 @@ func (m *Machine) Blocked() (blocked []relaystatus.Blocked) {
 	for l := range m.dispatcher.failing {
 		if q := m.state.Queues.Get(l.target); q != nil {
 			blocked = append(blocked, relaystatus.Blocked{
-				Topic: l.target.Topic, Partition: l.target.Partition, Copies: int64(len(q.Records)), SinceMS: l.failingSinceMS, Error: l.err.Error(),
+				Topic: l.target.Topic, Partition: l.target.Partition, Records: int64(len(q.Records)), SinceMS: l.failingSinceMS, Error: l.err.Error(),
 			})
 		}
 	}
