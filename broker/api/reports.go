@@ -36,6 +36,8 @@ type configReport struct {
 	doc      string
 	// repeat is true if a resource gets the report again when the request names it twice. Only cheap reports allow that.
 	repeat bool
+	// changesState marks a command, and a report whose query can make it one. TestReportsAreListed compares the lists with it.
+	changesState bool
 	// rights is the report's own authorization. It runs before value, and may also reserve memory for the report. If it returns an
 	// error, the resource gets that error, and the reportAccess is ignored. nil means useUsualCheck.
 	rights func(*describedResource) (reportAccess, error)
@@ -43,45 +45,51 @@ type configReport struct {
 	value func(*describedResource) any
 }
 
-const clientsReportPrefix = report.QueryPrefix + string(report.Clients) + "."
+const (
+	aboutBroker = kmsg.ConfigResourceTypeBroker
+	aboutTopic  = kmsg.ConfigResourceTypeTopic
+	aboutGroup  = kmsg.ConfigResourceTypeGroupConfig
+
+	clientsReportPrefix = report.QueryPrefix + string(report.Clients) + "."
+)
 
 // configReports has all reports, in the order of the response.
 var configReports = []configReport{
-	{resource: kmsg.ConfigResourceTypeBroker, name: clientsReportPrefix, rights: prepareClientsReport, value: clientsReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: report.QueryPrefix, rights: brokerReportRights, value: brokerReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: report.VersionName, repeat: true, value: versionReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: report.RestoreName, repeat: true, value: restoreReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: accessstatus.ClientName, rights: whoAmIReportRights, value: whoAmIReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: accessstatus.PolicyName, rights: policyReportRights, value: policyReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: accessstatus.BrokerName, rights: policyReportRights, value: identityReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: replicastatus.DeletionsName, rights: deletionsRights, value: deletionsReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: replicastatus.ReleasePrefix, rights: deletionsRights, value: releaseReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: replicastatus.LossesPrefix, rights: prepareLossesReport, value: lossesReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: replicastatus.DamagePrefix, rights: prepareDamageReport, value: damageReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: fault.ReportName, value: faultsReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ConfigName, value: mirrorBrokerReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ProbePrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ACLsPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.RefreshPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.RestorePrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ForksPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.CandidatesPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
-	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.LeftoversName, rights: leftoversRights, value: leftoversReport},
-	{resource: kmsg.ConfigResourceTypeTopic, name: mirrorstatus.ConfigName, rights: mirrorTopicRights, value: mirrorTopicReport,
+	{resource: aboutBroker, name: clientsReportPrefix, rights: prepareClientsReport, value: clientsReport},
+	{resource: aboutBroker, name: report.QueryPrefix, rights: brokerReportRights, value: brokerReport},
+	{resource: aboutBroker, name: report.VersionName, repeat: true, value: versionReport},
+	{resource: aboutBroker, name: report.RestoreName, repeat: true, value: restoreReport},
+	{resource: aboutBroker, name: accessstatus.ClientName, rights: whoAmIReportRights, value: whoAmIReport},
+	{resource: aboutBroker, name: accessstatus.PolicyName, rights: policyReportRights, value: policyReport},
+	{resource: aboutBroker, name: accessstatus.BrokerName, rights: policyReportRights, value: identityReport},
+	{resource: aboutBroker, name: replicastatus.DeletionsName, rights: deletionsRights, value: deletionsReport},
+	{resource: aboutBroker, name: replicastatus.ReleasePrefix, rights: deletionsRights, value: releaseReport, changesState: true},
+	{resource: aboutBroker, name: replicastatus.LossesPrefix, rights: prepareLossesReport, value: lossesReport, changesState: true},
+	{resource: aboutBroker, name: replicastatus.DamagePrefix, rights: prepareDamageReport, value: damageReport, changesState: true},
+	{resource: aboutBroker, name: fault.ReportName, value: faultsReport},
+	{resource: aboutBroker, name: mirrorstatus.ConfigName, value: mirrorBrokerReport},
+	{resource: aboutBroker, name: mirrorstatus.ProbePrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
+	{resource: aboutBroker, name: mirrorstatus.ACLsPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
+	{resource: aboutBroker, name: mirrorstatus.RefreshPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport, changesState: true},
+	{resource: aboutBroker, name: mirrorstatus.RestorePrefix, rights: mirrorAdminRights, value: mirrorBrokerReport, changesState: true},
+	{resource: aboutBroker, name: mirrorstatus.ForksPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
+	{resource: aboutBroker, name: mirrorstatus.CandidatesPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
+	{resource: aboutBroker, name: mirrorstatus.LeftoversName, rights: leftoversRights, value: leftoversReport, changesState: true},
+	{resource: aboutTopic, name: mirrorstatus.ConfigName, rights: mirrorTopicRights, value: mirrorTopicReport,
 		doc: "How far the partitions that this broker leads have copied their source, as JSON."},
-	{resource: kmsg.ConfigResourceTypeTopic, name: relaystatus.ConfigName, rights: relayReportRights, value: relayReport,
+	{resource: aboutTopic, name: relaystatus.ConfigName, rights: relayReportRights, value: relayReport,
 		doc: "The pending records of the partitions that this broker leads, as JSON."},
-	{resource: kmsg.ConfigResourceTypeTopic, name: tierstatus.ConfigName, value: tierReport,
+	{resource: aboutTopic, name: tierstatus.ConfigName, value: tierReport,
 		doc: "The local and remote records of the partitions that this broker leads, as JSON."},
-	{resource: kmsg.ConfigResourceTypeTopic, name: replicastatus.GapsName, rights: offsetsReportRights, value: gapsReport},
-	{resource: kmsg.ConfigResourceTypeTopic, name: replicastatus.LogStartName, rights: offsetsReportRights, value: logStartReport},
-	{resource: kmsg.ConfigResourceTypeTopic, name: replicastatus.RecordsEndName, rights: offsetsReportRights, value: recordsEndReport},
-	{resource: kmsg.ConfigResourceTypeTopic, name: report.RestoreName, value: restoredTopicReport},
-	{resource: kmsg.ConfigResourceTypeGroupConfig, name: sharestatus.ConfigName, value: shareReport,
+	{resource: aboutTopic, name: replicastatus.GapsName, rights: offsetsReportRights, value: gapsReport},
+	{resource: aboutTopic, name: replicastatus.LogStartName, rights: offsetsReportRights, value: logStartReport},
+	{resource: aboutTopic, name: replicastatus.RecordsEndName, rights: offsetsReportRights, value: recordsEndReport},
+	{resource: aboutTopic, name: report.RestoreName, value: restoredTopicReport},
+	{resource: aboutGroup, name: sharestatus.ConfigName, value: shareReport,
 		doc: "The unfinished records of the partitions that this broker leads, as JSON."},
-	{resource: kmsg.ConfigResourceTypeGroupConfig, name: sharestatus.JobsPrefix, rights: jobsReportRights, value: jobsReport},
-	{resource: kmsg.ConfigResourceTypeGroupConfig, name: sharestatus.GroupName, rights: groupReportRights, value: groupReport},
-	{resource: kmsg.ConfigResourceTypeGroupConfig, name: sharestatus.ClaimPrefix, rights: groupReportRights, value: claimReport},
+	{resource: aboutGroup, name: sharestatus.JobsPrefix, rights: jobsReportRights, value: jobsReport},
+	{resource: aboutGroup, name: sharestatus.GroupName, rights: groupReportRights, value: groupReport},
+	{resource: aboutGroup, name: sharestatus.ClaimPrefix, rights: groupReportRights, value: claimReport, changesState: true},
 }
 
 // settingsAndReports returns the settings of a resource, and the reports that the request names.

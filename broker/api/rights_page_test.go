@@ -46,3 +46,29 @@ func TestRightsPageHasAllRequests(t *testing.T) {
 		t.Errorf("the page has a row for %s, which has no route", request)
 	}
 }
+
+// TestReportsAreListed compares the table of reports with the list in package report, and with the page's reports that change state.
+func TestReportsAreListed(t *testing.T) {
+	list, err := os.ReadFile("../../protocol/report/doc.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile("../../docs/reference/rights.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range configReports {
+		name := c.name
+		if strings.HasSuffix(name, ".") {
+			name += "…"
+		}
+		if !strings.Contains(string(list), "//\t"+name+" ") {
+			t.Errorf("package report does not list %s", name)
+		}
+		hasStar := strings.Contains(string(list), "//\t"+name+" *")
+		hasRow := strings.Contains(string(page), "\n| `"+name+"` |")
+		if hasStar != c.changesState || hasRow != c.changesState {
+			t.Errorf("%s changes state: %v; it has a star in package report: %v; a row on the page: %v", name, c.changesState, hasStar, hasRow)
+		}
+	}
+}
