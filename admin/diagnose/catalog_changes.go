@@ -175,7 +175,7 @@ var (
 		"A broker lacks the level of `mirror.version` that the state of a topic or the retention of a mirror needs. "+
 			"It is only a warning for a promoted topic, "+
 			"unless no broker has the feature: then they hide the state.",
-		"Upgrade or stop the broker. [Going back](compatibility.md#going-back-with-mirrors) needs some steps first.")
+		"Upgrade or stop the broker. [Going back](upgrades.md#going-back-with-mirrors) needs some steps first.")
 	CheckMirrorStopped = mirrorChecks.add("mirror-stopped", onlyFailure,
 		"A partition has stopped following, or a matching topic or the ACLs cannot be copied.",
 		"Look up its [state](mirror.md#states).")

@@ -14,7 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// TestPicture takes the README's picture of the console. It saves the picture if SCREENSHOTS names a
+// TestPicture takes the manual's picture of the console. It saves the picture if SCREENSHOTS names a
 // folder, as scripts/screenshot does.
 func TestPicture(t *testing.T) {
 	harness.Fetch(t, "chromium")

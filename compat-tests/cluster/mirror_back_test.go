@@ -50,7 +50,7 @@ func (s *site) expectDoctorToPass() {
 	s.expectCommand("doctor", "", 0, 10)
 }
 
-// TestMirrorGoingBack takes the steps of docs/reference/compatibility.md, and shows what happens without them.
+// TestMirrorGoingBack takes the steps of docs/reference/upgrades.md, and shows what happens without them.
 func TestMirrorGoingBack(t *testing.T) {
 	t.Parallel()
 	const topic = "orders"

@@ -30,7 +30,7 @@ hostname localhost
 echo entered
 exec bash`
 
-// TestReadme follows the README in a clone, without an installed gracchus.
+// TestReadme follows the README and then the overview in a clone, without an installed gracchus.
 func TestReadme(t *testing.T) {
 	t.Parallel()
 	page := harness.Page(t, "README.md")
@@ -41,10 +41,15 @@ func TestReadme(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	overview, err := stepsOf(harness.Page(t, "docs/start/overview.md"), t.Name())
+	if err != nil {
+		t.Fatal(err)
+	}
+	steps = append(steps, overview...)
 	firstWith := func(text string) int {
 		i := slices.IndexFunc(steps, func(s step) bool { return strings.Contains(s.text, text) })
 		if i < 0 {
-			t.Fatalf("no command of the README has %q", text)
+			t.Fatalf("no command of these pages has %q", text)
 		}
 		return i
 	}

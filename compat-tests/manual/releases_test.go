@@ -8,7 +8,7 @@ import (
 )
 
 // upgradePages have all that the manual says about other releases of Gracchus.
-var upgradePages = []string{"docs/reference/compatibility.md", "docs/design/stored-formats.md"}
+var upgradePages = []string{"docs/reference/upgrades.md", "docs/reference/compatibility.md", "docs/design/stored-formats.md"}
 
 // TestPagesDescribeToday fails if another page of the manual compares releases of Gracchus.
 func TestPagesDescribeToday(t *testing.T) {
