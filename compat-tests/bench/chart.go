@@ -24,7 +24,7 @@ func chartRows(all []comparison, waits Measured) []chartRow {
 		crash.bars = append(crash.bars, chartBar{subject: subject, value: crashWait(waits, subject)})
 	}
 	row := func(title, unit string, h headline) chartRow {
-		c := find(all, h.figure, h.peer)
+		c := h.in(all)
 		return chartRow{title: title, unit: unit, bars: []chartBar{{subject: ours, value: c.ours}, {subject: h.peer, value: c.theirs}}}
 	}
 	return []chartRow{

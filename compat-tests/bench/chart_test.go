@@ -16,8 +16,8 @@ func TestChartIsToScale(t *testing.T) {
 	r := &Results{}
 	r.put(Measured{Scenario: outages, Cells: []Cell{crash(ours, 0.1), crash(kafka, 10), crash(kafka4, 5)}})
 	r.put(Measured{Scenario: "latency", Cells: []Cell{coldKafka}})
-	root := reportOf(t, r)
-	wantLines(t, readPage(t, root, readme), "take writes again after about 0.1 s.", "needs about 10 s, and Kafka 4.3.1 about 5 s.")
+	root := reportWithReadmeRun(t, &Results{}, r)
+	wantLines(t, readPage(t, root, readme), "take writes again after 0.1 s.")
 
 	var chart struct {
 		Panels []struct {

@@ -17,7 +17,7 @@ import (
 )
 
 type command struct {
-	name         string // run, list, tables, report, help
+	name         string // run, readme, list, tables, report, help
 	scale        scale
 	scenarios    []scenario
 	save         bool // write results and report to docs
@@ -54,6 +54,11 @@ func parse(args []string) (command, error) {
 	}
 	if len(words) > 0 {
 		switch words[0] {
+		case "readme":
+			if len(words) > 1 || flags.NFlag() > 0 {
+				return command{}, errors.New("readme takes no scenarios and no options")
+			}
+			return readmeCommand()
 		case "list", "report", "help":
 			if len(words) > 1 {
 				return command{}, fmt.Errorf("%s takes no %q", words[0], words[1])
@@ -134,6 +139,7 @@ func names(all []scenario) []string {
 }
 
 const usage = `bench [quick|full] [--save] [--without-kafka] [--against BINARY] [--only PATTERN] [--rounds N] [--brokers N] [SCENARIO|group|relay|mirror|cluster...]
+bench readme
 bench list
 bench tables [SCENARIO|group|relay|mirror|cluster...]
 bench report
@@ -217,7 +223,21 @@ func measureAndPrint(c command, root string, out io.Writer) error {
 	}
 	err := measure(c, fresh, newProgress(out, time.Now), keep)
 	_, printErr := fmt.Fprintf(out, "\n%s", summary(fresh, c.scenarios))
+	if err == nil && c.name == "readme" {
+		err = saveReadmeRun(root, fresh)
+	}
 	return errors.Join(err, printErr)
+}
+
+func saveReadmeRun(root string, run *Results) error {
+	if err := run.write(readmeResultsFile(root)); err != nil {
+		return err
+	}
+	stored, err := readResults(resultsFile(root))
+	if err != nil {
+		return err
+	}
+	return writeReport(root, stored)
 }
 
 func list(out io.Writer) {

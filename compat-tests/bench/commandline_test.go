@@ -33,6 +33,7 @@ func TestParse(t *testing.T) {
 		{"full produce --only lz4", "run", "full", []string{"produce"}, true, false},
 		{"full scale --only controller --against b", "run", "full", []string{"scale"}, true, false},
 		{"brokers brokers-simulated --brokers 6 --rounds 1", "run", "quick", []string{"brokers", "brokers-simulated"}, false, false},
+		{"readme", "readme", "full", []string{"outages", "startup", "memory", "latency", "cluster-mix", "produce", "many-clients", "queues"}, false, false},
 		{"list", "list", "quick", nil, false, false},
 		{"report", "report", "quick", nil, false, false},
 		{"tables", "tables", "quick", all, false, false},
@@ -50,6 +51,7 @@ func TestParse(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"quick prodce":             `there is no scenario "prodce"; there are produce, consume`,
+		"readme --only lz4":        "readme takes no",
 		"report produce":           `report takes no "produce"`,
 		"tables prodce":            `there is no scenario "prodce"`,
 		"produce full":             `there is no scenario "full"`,

@@ -24,24 +24,19 @@ func TestRoughly(t *testing.T) {
 	}
 }
 
-// TestReasonsCompareEqualWork fails if work that Gracchus skips improves the README's figure for processor time.
-func TestReasonsCompareEqualWork(t *testing.T) {
+// TestRangeComparesEqualWork fails if work that Gracchus skips improves the median of processor time.
+func TestRangeComparesEqualWork(t *testing.T) {
 	row := func(ratio float64, notes ...string) comparison {
 		return comparison{figure: figure{value: cpuPerGB}, other: kafka, ratios: []float64{ratio}, notes: notes}
 	}
-	wantLines(t, reasons([]comparison{row(0.1, "skipped"), row(0.2, "skipped"), row(0.7)}, Measured{}), "about 70 % of what Kafka needs")
-}
-
-func TestReasonsShowTheCostOfAJob(t *testing.T) {
-	job := comparison{figure: queueHeadline.figure, other: kafka4, ours: 15, theirs: 50, ratios: []float64{0.3}}
-	wantLines(t, reasons([]comparison{job}, Measured{}), "a job takes about 30 % of Kafka 4's")
+	wantLines(t, rangeOf([]comparison{row(0.1, "skipped"), row(0.2, "skipped"), row(0.7)}), "do the same work, and their median is 0.70")
 }
 
 // TestHeadlinesAreMeasured fails if a row of docs/reference/performance.md names a value that no run stores.
 func TestHeadlinesAreMeasured(t *testing.T) {
 	all := comparisons(storedResults(t), scenarios())
 	for _, h := range headlines() {
-		if math.IsNaN(find(all, h.figure, h.peer).ours) {
+		if math.IsNaN(h.in(all).ours) {
 			t.Errorf("the row %q lacks a measurement", h.what)
 		}
 	}

@@ -2,11 +2,32 @@ package main
 
 import "slices"
 
-// mirrorTable returns the stored figures of mirrors beside their aims.
+var mirrorColumns = []string{"", "Gracchus", "MirrorMaker 2 and Kafka 4.3.1", "Ratio (range)"}
+
+// mirrorTable returns the stored figures of mirrors for the performance page.
 func mirrorTable(r *Results) string {
-	chosen := []scenario{{name: mirrorCopy}, {name: mirrorIdle}}
-	all := comparisons(r, chosen)
-	var rows [][]string
+	rows := mirrorRows(r)
+	if len(rows) == 0 {
+		return "No stored run measures mirrors.\n"
+	}
+	for i, row := range rows {
+		rows[i] = row[:len(mirrorColumns)]
+	}
+	return table("lrrr", mirrorColumns, rows)
+}
+
+// mirrorAims returns the same figures beside their aims.
+func mirrorAims(r *Results) string {
+	rows := mirrorRows(r)
+	if len(rows) == 0 {
+		return ""
+	}
+	return table("lrrrl", slices.Concat(mirrorColumns, []string{"Aim"}), rows) + "\n"
+}
+
+// mirrorRows returns the measured rows. Each ends with its aim.
+func mirrorRows(r *Results) (rows [][]string) {
+	all := comparisons(r, []scenario{{name: mirrorCopy}, {name: mirrorIdle}})
 	for _, row := range []struct {
 		what, aim string
 		figure
@@ -21,11 +42,8 @@ func mirrorTable(r *Results) string {
 		{"that copy: MB/s, more is better", "", figure{mirrorCopy, firstCopyCell, choreSpeed}},
 	} {
 		if i := slices.IndexFunc(all, func(c comparison) bool { return c.figure == row.figure }); i >= 0 {
-			rows = append(rows, append([]string{row.what, row.aim}, all[i].columns()...))
+			rows = append(rows, slices.Concat([]string{row.what}, all[i].columns(), []string{row.aim}))
 		}
 	}
-	if len(rows) == 0 {
-		return "No stored run measures mirrors.\n"
-	}
-	return table("llrrr", []string{"", "Aim", "Gracchus", "MirrorMaker 2 and Kafka 4.3.1", "Ratio (range)"}, rows)
+	return rows
 }

@@ -8,5 +8,6 @@ func TestMirrorTable(t *testing.T) {
 		{Name: backlogCell, Rounds: []Round{{ours: {cpuPerGB: 2}, mirrorMaker: {cpuPerGB: 9}}}},
 		{Name: slowLinkCell, Rounds: []Round{{ours: {rate: 60}}}},
 	}})
-	wantLines(t, readPage(t, reportOf(t, r), performancePage), "| a ratio of 0.2 | 2.00 | | not warm |", "| a ratio of 2 | 60.0 | | |")
+	wantLines(t, readPage(t, reportOf(t, r), performancePage), "CPU s/GB | 2.00 | | not warm |", "more is better | 60.0 | | |")
+	wantLines(t, summary(r, scenarios()), "| 2.00 | | not warm | a ratio of 0.2 |", "| 60.0 | | | a ratio of 2 |")
 }

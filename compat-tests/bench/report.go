@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 )
 
@@ -19,16 +18,21 @@ func resultsFile(root string) string {
 }
 
 func writeReport(root string, r *Results) error {
+	readmeRun, err := readResults(readmeResultsFile(root))
+	if err != nil {
+		return err
+	}
+	machines := compareMachines(readmeRun, r)
 	all := comparisons(r, scenarios())
 	for _, part := range []struct{ page, name, content string }{
-		{performancePage, "results", headlineTable(all, append(headlines(), worst(all)...)) + "\n" + shortfalls(all)},
-		{performancePage, "machines", machinesOf(r)},
+		{performancePage, "readme", machines.table()},
+		{performancePage, "results", headlineTable(all, append(headlines(), worst(all)...))},
+		{performancePage, "machines", machinesOf(r.Scenarios...)},
 		{performancePage, "outages", outageOverview(r.of(outages))},
 		{performancePage, "mirrors", mirrorTable(r)},
 		{performancePage, "range", rangeOf(all)},
-		{sizingPage, "scale", scaleTables(r.of(atScale), scales()["full"])},
-		{readme, "reasons", reasons(all, r.of(outages))},
-		{readme, "losses", tallyAgainstKafka(all).losses() + "\n"},
+		{sizingPage, "scale", sizingTable(r.of(atScale))},
+		{readme, "reasons", machines.reasons()},
 	} {
 		file := filepath.Join(root, part.page)
 		old, err := os.ReadFile(file)
@@ -47,15 +51,7 @@ func writeReport(root string, r *Results) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return err
 	}
-	return os.WriteFile(file, []byte(drawChart(chartRows(all, r.of(outages)))), 0o644)
-}
-
-// shortfalls counts the figures that a peer wins, and the aims that are missed.
-func shortfalls(all []comparison) string {
-	lost := slices.DeleteFunc(ranked(all), func(c comparison) bool { return !c.lost() })
-	open := slices.DeleteFunc(aims(), func(a aim) bool { return a.verdict(all) != missed })
-	return fmt.Sprintf("A peer is ahead in %d of all %d figures. Gracchus misses %d of its %d [aims](../design/benchmark.md#method). `scripts/bench tables` lists both.\n",
-		len(lost), len(ranked(all)), len(open), len(aims()))
+	return os.WriteFile(file, []byte(drawChart(chartRows(machines.main, machines.crashes))), 0o644)
 }
 
 // between replaces the text between two markers of a page.

@@ -164,47 +164,33 @@ func readPage(t *testing.T, root, page string) string {
 // reportOf writes a report into copies of the repository's pages, and returns their root.
 func reportOf(t *testing.T, r *Results) string {
 	t.Helper()
+	return reportWithReadmeRun(t, r, &Results{})
+}
+
+func reportWithReadmeRun(t *testing.T, r, readmeRun *Results) string {
+	t.Helper()
 	root, pages := t.TempDir(), fstest.MapFS{}
 	for _, page := range []string{performancePage, sizingPage, readme} {
 		pages[page] = &fstest.MapFile{Data: []byte(readPage(t, harness.Repository(), page))}
 	}
-	if err := errors.Join(os.CopyFS(root, pages), writeReport(root, r)); err != nil {
+	if err := errors.Join(os.CopyFS(root, pages), readmeRun.write(readmeResultsFile(root)), writeReport(root, r)); err != nil {
 		t.Fatal(err)
 	}
 	return root
 }
 
 func TestReport(t *testing.T) {
-	root := reportOf(t, someResults())
+	root := reportWithReadmeRun(t, someResults(), someResults())
 	page := readPage(t, root, performancePage)
 	wantLines(t, page,
-		"Other work on the host may have disturbed `produce`.",
-		"A peer is ahead in 2 of all 7 figures. Gracchus misses 1 of its 11",
 		"| produce, batches of 16 KiB: CPU s/GB | 2.00 | | not warm |",
 		"| produce, batches of 1 MiB with lz4: CPU s/GB; Gracchus does not decompress | 2.00 | 10.0 | 0.20 |",
 		"| start to the first acknowledged record: ms | – | – | – |",
 		"| **worst CPU time:** produce, 1 KiB records, 1 MiB batches, lz4, acks=all, record.validation=full: cpu s/GB | 12.0 | 10.0 | 1.20 |",
 		"| **worst other figure:** synced, 100 partitions: batches/s | 25.0 | 50.0 | 0.50 |")
-	wantLines(t, page, "In 5 comparisons, Gracchus needs from 0.20 to 1.20 of", "The median is 0.60.", "ahead in 2 of all 7 figures",
-		"The highest is in `produce`: 1 KiB records, 1 MiB batches, lz4, acks=all, record.validation=full.",
-		"In 4 comparisons, both brokers do the same work. Their median is 0.63.")
-	wantLines(t, readPage(t, root, readme), "about 60 % of what Kafka needs for the same work",
-		"ahead in 2 of all 7 figures", "starts in about – ms", "a job takes about – % of")
-}
-
-func TestMachinesAreThoseOfTheRows(t *testing.T) {
-	r := &Results{Scenarios: []Measured{
-		{Scenario: "produce", Run: Run{CPU: "a quiet one"}, Cells: []Cell{
-			{Name: producing(smallBatch, "none")},
-			{Name: "a load without a row", Run: &Run{CPU: "a busy one", Stolen: 5}},
-		}},
-		{Scenario: "cluster-mix", Run: Run{CPU: "a third one"}, Cells: []Cell{{Name: mixCell}}},
-	}}
-	got := machinesOf(r)
-	wantLines(t, got, "of a quiet one", "of a third one")
-	if strings.Contains(got, "a busy one") || strings.Contains(got, "disturbed") {
-		t.Errorf("the page names a run that has no row on it:\n%s", got)
-	}
+	wantLines(t, page, "In 5 comparisons, Gracchus needs from 0.20 to 1.20 of", "ahead in 2 of all 7 figures",
+		"In 4 of them, both brokers do the same work, and their median is 0.63.")
+	wantLines(t, readPage(t, root, readme), "starts in – ms")
 }
 
 func TestFailedScenarioPrintsNoStoredRows(t *testing.T) {
@@ -220,13 +206,11 @@ func TestFailedScenarioPrintsNoStoredRows(t *testing.T) {
 	if text := out.String(); err == nil || strings.Contains(text, "lz4") || !strings.Contains(text, latencyCell) {
 		t.Errorf("error %v; want one, and only the rows of latency in\n%s", err, text)
 	}
-	wantLines(t, readPage(t, root, performancePage), "does not decompress | 2.00 | 10.0 |", "a second: p99, ms | 1.00 |")
-}
-
-func TestReadmeShowsMeasuredFigures(t *testing.T) {
-	r := &Results{}
-	r.put(Measured{Scenario: "latency", Cells: []Cell{warmCell(latencyCell, p99, 1, 4, 1)}})
-	wantLines(t, readPage(t, reportOf(t, r), readme), "from producer to consumer is about 1 ms, and Kafka's is about 4 ms")
+	wantLines(t, readPage(t, root, performancePage), "does not decompress | 2.00 | 10.0 |")
+	saved, err := readResults(resultsFile(root))
+	if err != nil || saved.of("latency").cell(latencyCell).median(ours, p99) != 1 {
+		t.Errorf("the latency was not saved: %v", err)
+	}
 }
 
 func TestRangeCountsClearLosses(t *testing.T) {
@@ -235,12 +219,12 @@ func TestRangeCountsClearLosses(t *testing.T) {
 	}
 	wantLines(t, rangeOf([]comparison{
 		row(cpuPerGB, 0.9, 1.1, 1.2), row(cpuPerGB, 1.1, 1.2), row(rate, 0.8, 0.9, 1.1), row(rate, 0.8, 0.9), row(rate, 2, 3), row(rate, 2, 3),
-	}), "ahead in 4 of all 6 figures", "In 2 of these 4")
+	}), "ahead in 4 of all 6 figures", "In 2 of these,")
 }
 
 // TestPagesAreWhatReportWrites fails if somebody edited a generated part by hand, or did not generate it again.
 func TestPagesAreWhatReportWrites(t *testing.T) {
-	root := reportOf(t, storedResults(t))
+	root := reportWithReadmeRun(t, storedResults(t), storedReadmeRun(t))
 	for _, page := range []string{performancePage, sizingPage, readme, chartFile} {
 		if readPage(t, root, page) != readPage(t, harness.Repository(), page) {
 			t.Errorf("%s differs from the output of scripts/bench report", page)

@@ -6,61 +6,19 @@ import (
 	"strings"
 )
 
-// withOwnTable returns the scenarios that have a table of their own on the performance page.
-func withOwnTable() []string {
-	return []string{outages, mirrorCopy, mirrorIdle}
+func (r Run) machine() string {
+	return fmt.Sprintf("%d cores of %s with %d GB", r.Cores, r.CPU, r.MemoryGB)
 }
 
-// shownScenarios returns the scenarios that have rows on the performance page.
-func shownScenarios() []string {
-	var names []string
-	for _, h := range headlines() {
-		names = appendNew(names, h.scenario)
-	}
-	return append(names, withOwnTable()...)
-}
-
-// isShown reports whether a cell of a scenario has a row on the performance page.
-func isShown(scenario, cell string) bool {
-	if slices.Contains(withOwnTable(), scenario) {
-		return true
-	}
-	return slices.ContainsFunc(headlines(), func(h headline) bool {
-		return h.scenario == scenario && (h.cell == cell || h.cell == withSetting(cell, fullValidation))
-	})
-}
-
-// machinesOf names the machines and builds behind the rows of the performance page. For each but the first, it lists the scenarios.
-func machinesOf(r *Results) string {
-	var machines, disturbed []string
-	measured := map[string][]string{}
-	for _, name := range shownScenarios() {
-		m := r.of(name)
+// machinesOf lists the machines on which scenarios were measured.
+func machinesOf(measured ...Measured) string {
+	var lines []string
+	for _, m := range measured {
 		for _, c := range m.Cells {
-			if !isShown(name, c.Name) {
-				continue
-			}
-			run := m.runOf(c)
-			if run.Stolen > 0 || run.Load > busy {
-				disturbed = appendNew(disturbed, name)
-			}
-			machine := fmt.Sprintf("`scripts/bench %s` with Gracchus %s, Go %s and Java %s, on %d cores of %s with %d GB",
-				run.Scale, run.Gracchus, run.Go, run.Java, run.Cores, run.CPU, run.MemoryGB)
-			machines = appendNew(machines, machine)
-			measured[machine] = appendNew(measured[machine], name)
+			lines = appendNew(lines, "- "+m.runOf(c).machine()+"\n")
 		}
 	}
-	var out strings.Builder
-	for i, machine := range machines {
-		if i > 0 {
-			machine = fmt.Sprintf("for `%s`: %s", strings.Join(measured[machine], "`, `"), machine)
-		}
-		fmt.Fprintf(&out, "- %s\n", machine)
-	}
-	if len(disturbed) > 0 {
-		fmt.Fprintf(&out, "\nOther work on the host may have disturbed `%s`.\n", strings.Join(disturbed, "`, `"))
-	}
-	return out.String()
+	return strings.Join(lines, "")
 }
 
 // runsOf lists the runs that measured some scenarios. If a run has measured only a part of a scenario, its line names those cells.

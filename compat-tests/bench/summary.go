@@ -28,6 +28,9 @@ func summary(r *Results, chosen []scenario) string {
 		}
 		fmt.Fprintf(&out, "A peer wins these rows, or may win them:\n\n%s\n", comparisonTable(lost))
 	}
+	if slices.Contains(names(chosen), mirrorCopy) || slices.Contains(names(chosen), mirrorIdle) {
+		out.WriteString(mirrorAims(r))
+	}
 	return out.String() + aimsTable(all)
 }
 
