@@ -185,7 +185,7 @@ run() {
   chart) part "Helm chart" compat -skip TestKubernetes ./kubernetes ;;
   many) part "10,000 partitions" compat -run TestTenThousand . ;;
   packages) part "packages, image" compat -skip TestPodman ./packages ;;
-  bench) part "benchmark, scripts" compat ./bench ./harness ./load ./scripts ./streamsapp ./stress ;;
+  bench) part "benchmark, scripts" compat ./bench/... ./harness ./load ./scripts ./streamsapp ./stress ;;
   stress)
     part_command="${STRESS_TESTS:+STRESS_TESTS=${STRESS_TESTS@Q} }${STRESS_RUNS:+STRESS_RUNS=${STRESS_RUNS@Q} }$part_command"
     part "stress" stress_tests

@@ -1,0 +1,135 @@
+package report
+
+import (
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/bench/format"
+	"github.com/gracchus-mq/gracchus/compat-tests/bench/results"
+	"github.com/gracchus-mq/gracchus/compat-tests/bench/scenarios/clusters"
+	"github.com/gracchus-mq/gracchus/compat-tests/bench/scenarios/outages"
+	"github.com/gracchus-mq/gracchus/compat-tests/bench/scenarios/queues"
+	"github.com/gracchus-mq/gracchus/compat-tests/bench/scenarios/single"
+	"github.com/gracchus-mq/gracchus/compat-tests/bench/workload"
+)
+
+var (
+	startHeadline  = headline{"start to the first acknowledged record: ms", figure{"startup", single.StartupCell, single.FirstRecord}, results.Kafka}
+	memoryHeadline = headline{"peak memory under load; Kafka has a heap of 1 GiB: MB",
+		figure{"memory", workload.UnderLoad, results.Peak}, results.Kafka}
+	latencyHeadline = headline{"producer to consumer, 2,000 records a second: p99, ms",
+		figure{"latency", workload.LatencyCell, results.P99}, results.Kafka}
+	mixHeadline = headline{"production mix on three brokers, `record.validation=full`: CPU µs per record",
+		mixFigure(clusters.MixCell, results.CPUPerRecord), results.Kafka}
+	produceHeadline = headline{"produce, batches of 16 KiB: CPU s/GB",
+		figure{"produce", single.ProduceCell(workload.SmallBatch, "none"), results.CPUPerGB}, results.Kafka}
+	crowdHeadline = headline{"1,000 producers without pauses: CPU µs per batch",
+		figure{"many-clients", single.FlatOutProducers, results.CPUPerBatch}, results.Kafka}
+	queueHeadline = headline{"queue, 100,000 single messages: CPU s", figure{"queues", queues.SingleCell, results.CPUPer100k}, results.Kafka4}
+)
+
+func readmeHeadlines() []headline {
+	return []headline{startHeadline, memoryHeadline, latencyHeadline, mixHeadline, produceHeadline, crowdHeadline, queueHeadline}
+}
+
+// ReadmeCases returns the scenarios and the cases that have the README's figures.
+func ReadmeCases() (chosen []string, only *regexp.Regexp) {
+	chosen = []string{outages.Name}
+	for _, h := range readmeHeadlines() {
+		chosen = append(chosen, h.scenario)
+	}
+	cells := []string{clusters.MixCell, produceHeadline.cell, crowdHeadline.cell, queueHeadline.cell}
+	for _, subject := range outages.OverviewSubjects {
+		cells = append(cells, outages.CellName(outages.CrashEvent, subject))
+	}
+	for i, cell := range cells {
+		cells[i] = regexp.QuoteMeta(cell)
+	}
+	return chosen, regexp.MustCompile("^(" + strings.Join(cells, "|") + ")$")
+}
+
+// twoMachines has the comparisons of the README's run, and the stored ones from other processors.
+type twoMachines struct {
+	main, other []comparison
+	crashes     results.Measured // of the README's run
+	run         results.Run
+}
+
+func compareMachines(readmeRun, stored *results.Results, scenarios []string) twoMachines {
+	crashes := readmeRun.Of(outages.Name)
+	others := &results.Results{}
+	for _, m := range stored.Scenarios {
+		m.Cells = slices.DeleteFunc(slices.Clone(m.Cells), func(c results.Cell) bool { return m.RunOf(c).CPU == crashes.Run.CPU })
+		others.Scenarios = append(others.Scenarios, m)
+	}
+	return twoMachines{main: comparisons(readmeRun, scenarios...), other: comparisons(others, scenarios...), crashes: crashes, run: crashes.Run}
+}
+
+// reasons returns the README's list of reasons to choose Gracchus.
+func (m twoMachines) reasons() string {
+	clientsWait := func(subject string) string {
+		return roughly(outages.SlowestClientWait(m.crashes.Cell(outages.CellName(outages.CrashEvent, subject)), subject).Seconds)
+	}
+	latency, otherLatency := latencyHeadline.in(m.main), latencyHeadline.in(m.other)
+	lowest, highest := m.processorRange()
+	return fmt.Sprintf("- **It recovers at once.** When one of three brokers is killed, its partitions take writes again after %s s.\n"+
+		"  Clients with their defaults wait up to %s s, and with Kafka 3.9 up to %s s.\n",
+		roughly(outages.CrashWait(m.crashes, results.Ours)), clientsWait(results.Ours), clientsWait(results.Kafka)) +
+		fmt.Sprintf("- **It is one small binary.** It needs %s MB under load, and starts in %s ms (%s ms on another machine).\n",
+			roughly(memoryHeadline.in(m.main).ours), roughly(startHeadline.in(m.main).ours), roughly(startHeadline.in(m.other).ours)) +
+		fmt.Sprintf("- **It needs less processor time:** %s %% of Kafka's on three brokers. Over three loads and two machines, it is %s to %s %%.\n",
+			roughly(100*mixHeadline.in(m.main).cost()), roughly(100*lowest), roughly(100*highest)) +
+		fmt.Sprintf("- **It responds sooner.** Under a light load, its p99 is %s ms, and Kafka's is %s ms (%s and %s ms on another machine).\n",
+			roughly(latency.ours), roughly(latency.theirs), roughly(otherLatency.ours), roughly(otherLatency.theirs))
+}
+
+// processorRange returns the lowest and the highest share of Kafka's processor time, in loads in which both do the same work.
+func (m twoMachines) processorRange() (lowest, highest float64) {
+	lowest, highest = math.Inf(1), math.Inf(-1)
+	for _, h := range []headline{mixHeadline, produceHeadline, crowdHeadline} {
+		for _, c := range []comparison{h.in(m.main), h.in(m.other)} {
+			if len(c.ratios) > 0 {
+				lowest, highest = min(lowest, c.cost()), max(highest, c.cost())
+			}
+		}
+	}
+	return lowest, highest
+}
+
+// table returns the README's figures for the performance page.
+func (m twoMachines) table() string {
+	var rows [][]string
+	for _, h := range readmeHeadlines() {
+		c := h.in(m.main)
+		rows = append(rows, slices.Concat([]string{h.title(c)}, c.columns(), h.in(m.other).columns()))
+	}
+	header := []string{"", "Gracchus", "Kafka", "Ratio (range)", "Another machine: Gracchus", "Kafka", "Ratio (range)"}
+	text := format.Table("lrrrrrr", header,
+		rows) + "\nAfter `kill -9` of one of three brokers, [the waits](#outages) in that run were, in seconds:\n\n"
+	for _, subject := range outages.OverviewSubjects {
+		text += fmt.Sprintf("- %s: %s\n", results.BrokerNames[subject],
+			outages.OverviewColumn(m.crashes.Cell(outages.CellName(outages.CrashEvent, subject)), subject))
+	}
+	return text + fmt.Sprintf("\nThat run had %s.\n", m.run.Machine())
+}
+
+// roughly rounds as a person does: to one digit, or to two if one would be off by more than 5 %.
+func roughly(v float64) string {
+	if math.IsNaN(v) || math.IsInf(v, 0) {
+		return format.Missing
+	}
+	r := significant(v, 1)
+	if math.Abs(r-v) > math.Abs(v)/20 {
+		r = significant(v, 2)
+	}
+	return strconv.FormatFloat(r, 'f', -1, 64)
+}
+
+func significant(v float64, digits int) float64 {
+	r, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'e', digits-1, 64), 64) // it parses what FormatFloat writes
+	return r
+}
