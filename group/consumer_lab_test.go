@@ -19,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -129,7 +130,7 @@ type consumerLab struct {
 func newConsumerLab(t testing.TB) *consumerLab {
 	l := &consumerLab{consumerWorld: newConsumerWorld(), t: t, now: epoch, limits: settingsForTests().Limits, room: math.MaxInt32}
 	l.limits.Env, l.limits.InitialRebalanceDelay = l.environment(), 0
-	l.c = &Coordinator{settings: Settings{Limits: l.limits}, rebalances: rebalanceLog{logger: l.lines.Logger()}, matching: make(chan struct{}, 1)}
+	l.c = &Coordinator{settings: Settings{Limits: l.limits}, rebalances: rebalanceLog{logger: l.lines.Logger()}, matching: budget.NewSlots(1)}
 	l.g = newGroup("g", &l.limits)
 	l.setTopic("a", 4)
 	l.setTopic("b", 2)

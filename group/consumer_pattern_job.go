@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/namepattern"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
@@ -55,11 +54,11 @@ func (j *patternJob) compute(ctx context.Context, shared *Coordinator) {
 	keepsCompiled := shared.patternJobs.Add(1) <= maxKeptPatterns
 	defer shared.patternJobs.Add(-1)
 	for len(j.results) < len(j.patterns) && j.budget >= 0 {
-		if async.Acquire(ctx, shared.matching) != nil {
+		if ctx.Err() != nil || shared.matching.Acquire(ctx) != nil {
 			return
 		}
 		j.match(patternTimeSlice)
-		<-shared.matching
+		shared.matching.Release()
 		if !keepsCompiled {
 			j.expr = nil
 		}

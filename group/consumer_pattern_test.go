@@ -98,17 +98,17 @@ func TestPatternsOfGroupsTakeTurns(t *testing.T) {
 			return &patternJob{snapshot: l.view.Snapshot(), subject: acl.Unrestricted, patterns: patterns, budget: 1 << 20}
 		}
 		long, short := job("a", "b", "c"), job("a")
-		l.c.matching <- struct{}{}
+		l.c.matching.Take()
 		for _, j := range []*patternJob{long, short} {
 			go j.compute(context.Background(), l.c)
 			synctest.Wait()
 		}
-		go func() { l.c.matching <- struct{}{} }() // takes the third turn and keeps it
+		go func() { l.c.matching.Take() }() // takes the third turn and keeps it
 		synctest.Wait()
-		<-l.c.matching
+		l.c.matching.Release()
 		synctest.Wait()
 		l.same("results", []int{len(long.results), len(short.results)}, "[1 1]")
-		<-l.c.matching
+		l.c.matching.Release()
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -38,7 +39,7 @@ type Coordinator struct {
 	shares     *Shares      // handles share groups; nil until NewShares
 	effects    sync.Pool    // pools *effects, so that a consumer's heartbeat allocates nothing
 	// Consumers can subscribe with a regular expression. Only one job at a time matches such a pattern against the topics.
-	matching    chan struct{} // a semaphore with one slot, held by that job
+	matching    *budget.Slots // a semaphore with one slot, held by that job
 	patternJobs atomic.Int32  // the number of jobs that hold the semaphore or wait for it
 }
 
@@ -60,7 +61,7 @@ func New(cfg Config, log coordinator.Log) (*Coordinator, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	c := &Coordinator{settings: cfg.Settings, rebalances: rebalanceLog{logger: cfg.Logger}, matching: make(chan struct{}, 1)}
+	c := &Coordinator{settings: cfg.Settings, rebalances: rebalanceLog{logger: cfg.Logger}, matching: budget.NewSlots(1)}
 	// Complete Env with two limits: the memory of all groups, and the size of a batch. Env is nil if only classic groups are served.
 	if env := cfg.Settings.Env; env != nil {
 		env.memory = memorySize(cfg.MemoryBytes)

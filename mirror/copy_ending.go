@@ -9,6 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
@@ -35,14 +36,14 @@ var retryWaits = backoff.Policy{First: 100 * time.Millisecond, Max: 5 * time.Sec
 // run skips the offsets of lost records that were not copied again, and aborts the transactions that are still open. Before
 // a promotion or a drill, it also makes the log durable.
 // It retries until it succeeds or ctx ends. slots is a semaphore that limits how many partitions do this at a time.
-func (e *copyEnding) run(ctx context.Context, slots chan struct{}, logger *slog.Logger) {
+func (e *copyEnding) run(ctx context.Context, slots *budget.Slots, logger *slog.Logger) {
 	name := e.leadership.Partition().TopicPartition().String()
 	var result endCopyResult
 	for failures := 0; ; failures++ {
 		if err := async.Sleep(ctx, retryWaits.After(failures)); err != nil {
 			return
 		}
-		if err := async.Acquire(ctx, slots); err != nil {
+		if err := slots.Acquire(ctx); err != nil {
 			return
 		}
 		var aborted []producerstate.Producer
@@ -56,7 +57,7 @@ func (e *copyEnding) run(ctx context.Context, slots chan struct{}, logger *slog.
 		if err == nil && e.stateAtStart == mirrorconfig.DrillStarting {
 			result.offsetBeforeDrill, err = e.leadership.EndOffsetBeforeDrill() // only reads an end offset
 		}
-		<-slots
+		slots.Release()
 		for _, p := range aborted {
 			logger.Warn("aborted a transaction that was open when the copy ended",
 				"partition", name, "producer", p.ID, "firstOffset", p.TxnFirstOffset)

@@ -72,7 +72,7 @@ type Manager struct {
 	running      async.Group
 	life         context.Context // ends with Stop
 	cancelLife   context.CancelFunc
-	endCopySlots chan struct{} // a semaphore with parallelEndCopyCalls slots
+	endCopySlots *budget.Slots // a semaphore with parallelEndCopyCalls slots
 	deleted      chan struct{} // wakes the goroutine that removes what deleted mirrors have left in groups
 	updates      atomic.Int64  // counts the calls of update; periodic work uses the count to skip idle passes
 
@@ -98,7 +98,7 @@ func New(cfg Config) *Manager {
 	m := &Manager{
 		cfg:          &cfg,
 		limits:       copier.Limits{MemoryBytes: cfg.MemoryBytes, Rate: rate, Producers: cfg.Producers},
-		endCopySlots: make(chan struct{}, parallelEndCopyCalls),
+		endCopySlots: budget.NewSlots(parallelEndCopyCalls),
 		mirrors:      map[string]*activeMirror{},
 		leaders:      map[string]map[int32]*leader{},
 	}

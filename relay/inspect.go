@@ -78,12 +78,10 @@ func (r *Relay) inspect(ctx context.Context, f *machine.Finding) error {
 	if err != nil || from == math.MaxInt64 {
 		return err
 	}
-	select {
-	case r.targetReads <- struct{}{}:
-		defer func() { <-r.targetReads }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := r.targetReads.Acquire(ctx); err != nil {
+		return err
 	}
+	defer r.targetReads.Release()
 	return reader.ReadFrom(ctx, from, f.Read)
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
@@ -42,7 +43,7 @@ type Relay struct {
 	sender      *sender
 	memory      memory
 	semaphores  semaphores
-	targetReads chan struct{} // enforces maxTargetReads
+	targetReads *budget.Slots // enforces maxTargetReads
 	refusals    refusals
 
 	// mu guards the fields below. It is never held while waiting.
@@ -63,7 +64,7 @@ func New(cfg Config) (*Relay, error) {
 		return nil, errors.New("relay: the configuration is not complete")
 	}
 	r := &Relay{cfg: cfg, sender: newSender(cfg), semaphores: newSemaphores(cfg), workers: map[protocol.TopicPartition]*worker{}}
-	r.targetReads = make(chan struct{}, maxTargetReads)
+	r.targetReads = budget.NewSlots(maxTargetReads)
 	r.memory.pending.Limit = cfg.MemoryBytes
 	r.memory.cached.Limit = cfg.CacheBytes
 	cfg.Replicas.AddAppendCheck(r.admit)

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 )
@@ -17,7 +17,7 @@ type remoteStarter struct {
 	broker int32
 	peers  Peers
 	read   RemoteStart   // nil without tiered storage
-	slots  chan struct{} // a semaphore for maxRemoteStarts attempts
+	slots  *budget.Slots // a semaphore for maxRemoteStarts attempts
 	logger *slog.Logger
 }
 
@@ -26,7 +26,7 @@ func newRemoteStarter(cfg Config) *remoteStarter {
 		broker: cfg.BrokerID,
 		peers:  cfg.Peers,
 		read:   cfg.RemoteStart,
-		slots:  make(chan struct{}, maxRemoteStarts),
+		slots:  budget.NewSlots(maxRemoteStarts),
 		logger: cfg.Logger,
 	}
 }
@@ -47,10 +47,10 @@ func (s *remoteStarter) run(ctx context.Context, p *Partition, r *role) error {
 	if s.read == nil {
 		return errors.New("this broker has tiered storage off: give it the leader's settings for remote storage")
 	}
-	if err := async.Acquire(ctx, s.slots); err != nil {
+	if err := s.slots.Acquire(ctx); err != nil {
 		return err
 	}
-	defer func() { <-s.slots }()
+	defer s.slots.Release()
 	ctx, cancel := context.WithTimeout(ctx, remoteStartTimeout)
 	defer cancel()
 	leader := leaderQueries{peers: s.peers, broker: s.broker, tp: p.tp, role: r}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage"
@@ -27,7 +28,7 @@ type repairs struct {
 
 	wakeup chan struct{}
 	failed map[protocol.TopicPartition]*failedRepair // only the method run uses it
-	turn   chan struct{}                             // full during a repair; a skip that waits for it must notice the end of its context
+	turn   *budget.Slots                             // full during a repair; a skip that waits for it must notice the end of its context
 }
 
 // failedRepair says when a repair is tried again.
@@ -109,10 +110,10 @@ func (r *repairs) repair(ctx context.Context, tp protocol.TopicPartition, option
 	if err := p.roleState.checkDisk(current.log); err != nil {
 		return err
 	}
-	if err := async.Acquire(ctx, r.turn); err != nil {
+	if err := r.turn.Acquire(ctx); err != nil {
 		return err
 	}
-	defer func() { <-r.turn }()
+	defer r.turn.Release()
 	var pacer pacing.Pacer
 	options.Replicas = donors{partition: p, peers: r.peers}.offers(ctx)
 	options.Pace = func(bytes int) { pacer.GiveWay(ctx, r.shared.producers, &pacing.Transfer, pacing.Work{Bytes: bytes}) }

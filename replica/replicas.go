@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage"
@@ -123,7 +124,7 @@ func (r *Replicas) addPeerParts(cfg Config) {
 func (r *Replicas) addRepairParts(cfg Config) {
 	r.repairs = &repairs{
 		shared: r.shared, damage: &r.store.Damage, table: r.table, peers: cfg.Peers, logger: cfg.Logger,
-		wakeup: make(chan struct{}, 1), turn: make(chan struct{}, 1), failed: map[protocol.TopicPartition]*failedRepair{},
+		wakeup: make(chan struct{}, 1), turn: budget.NewSlots(1), failed: map[protocol.TopicPartition]*failedRepair{},
 	}
 	r.Skips = Skips{repairs: r.repairs, tasks: &r.tasks, latest: map[protocol.TopicPartition]replicastatus.Skip{}}
 	r.stepDowns = &stepDowns{

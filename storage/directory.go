@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -91,7 +92,7 @@ func newDirectory(path string, fsys vfs.FS, reserve int64, failed chan<- *direct
 	d.limits = offsetLimits{
 		dir:     d,
 		request: make(chan struct{}, 1),
-		mu:      make(chanMutex, 1),
+		mu:      budget.NewSlots(1),
 		entries: map[*partitionLog]*limitEntry{},
 		stale:   map[protocol.TopicPartition]bool{},
 	}

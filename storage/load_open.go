@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"golang.org/x/sync/semaphore"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -33,13 +33,13 @@ func (l *loader) openAll(ctx context.Context, open func(*foundDir) error) error 
 		afterCrash := max(workers, min(recoveryWorkers, affordable))
 		workers = cmp.Or(l.opener.cfg.LoadWorkers, afterCrash) // a configured number wins
 	}
-	reading := semaphore.NewWeighted(int64(l.workers()))
+	reading := budget.NewSlots(l.workers())
 	return parallel(ctx, workers, l.jobs, func(f *foundDir) error {
 		if f.cost >= longRecovery {
-			if err := reading.Acquire(ctx, 1); err != nil {
+			if err := reading.Acquire(ctx); err != nil {
 				return context.Cause(ctx)
 			}
-			defer reading.Release(1)
+			defer reading.Release()
 		}
 		return open(f)
 	})

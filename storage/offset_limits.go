@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -36,7 +37,9 @@ type offsetLimits struct {
 	asked   partitionList // these logs have asked for a higher limit
 	request chan struct{} // wakes run
 
-	mu       chanMutex // held while the file is written; guards the fields below
+	// mu guards the fields below, and is held while the file is written. It is no mutex, because a wait for a mutex would stop
+	// the simulated clock of tests.
+	mu       *budget.Slots
 	entries  map[*partitionLog]*limitEntry
 	stale    map[protocol.TopicPartition]bool // the file has an entry for these partitions, whose logs are gone
 	outdated bool                             // the file must be rewritten
@@ -44,13 +47,6 @@ type offsetLimits struct {
 	// file, because a crash may have left an incomplete line.
 	spareLines int
 }
-
-// chanMutex is a mutex made of a channel with capacity 1. The clock of testing/synctest stands still while a goroutine waits for a
-// sync.Mutex, so no simulation could have a slow write of the limits.
-type chanMutex chan struct{}
-
-func (m chanMutex) Lock()   { m <- struct{}{} }
-func (m chanMutex) Unlock() { <-m }
 
 // limitEntry is the state of a log that has a limit, or has asked for one.
 type limitEntry struct {
@@ -69,8 +65,8 @@ func (o *offsetLimits) RenewSoon(tp protocol.TopicPartition) {
 
 // Renew is commitlog.LimitStore.Renew.
 func (o *offsetLimits) Renew(tp protocol.TopicPartition, upTo int64) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+	o.mu.Take()
+	defer o.mu.Release()
 	pl := o.dir.table.getInDir(o.dir, tp)
 	if pl == nil || pl.log.Limit().CoveredEnd() >= upTo { // the previous holder of mu may have done the work
 		return
@@ -81,8 +77,8 @@ func (o *offsetLimits) Renew(tp protocol.TopicPartition, upTo int64) {
 
 // remove drops the entry of a log that has left the directory.
 func (o *offsetLimits) remove(pl *partitionLog) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+	o.mu.Take()
+	defer o.mu.Release()
 	if o.entries[pl] != nil {
 		delete(o.entries, pl)
 		o.stale[pl.tp] = true
@@ -92,8 +88,8 @@ func (o *offsetLimits) remove(pl *partitionLog) {
 
 // removeStale writes the file if it has an entry for an earlier log of tp. That entry must not be applied to a new log.
 func (o *offsetLimits) removeStale(tp protocol.TopicPartition) error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+	o.mu.Take()
+	defer o.mu.Release()
 	if !o.stale[tp] {
 		return nil
 	}
@@ -118,8 +114,8 @@ func (o *offsetLimits) run(ctx context.Context) {
 
 // measure adapts the headrooms to the rates of the last interval. It returns the logs that need no limit any more.
 func (o *offsetLimits) measure(now time.Time) (idle []*partitionLog) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+	o.mu.Take()
+	defer o.mu.Release()
 	for pl, e := range o.entries {
 		appended := pl.log.Limit().TakeAppended()
 		if appended > 0 {
@@ -161,8 +157,8 @@ func (o *offsetLimits) syncIdle(ctx context.Context, idle []*partitionLog) {
 }
 
 func (o *offsetLimits) markIdle(pl *partitionLog) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+	o.mu.Take()
+	defer o.mu.Release()
 	if e := o.entries[pl]; e != nil {
 		e.isIdle = true
 		o.outdated = true
@@ -170,8 +166,8 @@ func (o *offsetLimits) markIdle(pl *partitionLog) {
 }
 
 func (o *offsetLimits) update() {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+	o.mu.Take()
+	defer o.mu.Release()
 	o.updateLocked()
 }
 

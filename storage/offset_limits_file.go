@@ -142,8 +142,8 @@ func (d *directory) removeLimits() error {
 // load keeps the limits of the logs that were opened until these are idle, because kill -9 leaves records unsynced. It may leave
 // the file unsynced too, so the logs use their limits only after a rewrite.
 func (o *offsetLimits) load(saved savedLimits) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+	o.mu.Take()
+	defer o.mu.Release()
 	o.outdated = saved.areUnknown || len(saved.limits) > 0
 	for tp, limit := range saved.limits {
 		if pl := o.dir.table.getInDir(o.dir, tp); pl != nil {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // Cluster says what to check, and how long to wait.
@@ -50,7 +51,7 @@ type Result struct {
 
 // Run runs all checks. A check that fails, or that the end of ctx interrupts, adds an unknown fact to the result.
 func Run(ctx context.Context, c Cluster) *Result {
-	e := &examination{Cluster: c, listing: make(chan struct{}, 1)}
+	e := &examination{Cluster: c, listing: budget.NewSlots(1)}
 	if e.Visit == nil {
 		e.Visit = e.ping
 	}

@@ -40,8 +40,8 @@ func (e *examination) checkQueues(ctx context.Context) (o outcome) {
 
 // listGroups returns the groups of all types. The error says why some may be missing. Only the first call asks the brokers.
 func (e *examination) listGroups(ctx context.Context) ([]admin.Group, error) {
-	e.listing <- struct{}{}
-	defer func() { <-e.listing }()
+	e.listing.Take()
+	defer e.listing.Release()
 	if !e.hasList {
 		e.listed, e.listErr = e.askForGroups(ctx)
 		e.hasList = true

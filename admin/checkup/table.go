@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // table has the checks in stages. The checks of a stage run at the same time, and use what the earlier stages have found. The first
@@ -98,9 +99,9 @@ type examination struct {
 	served *kmsg.MetadataResponse
 
 	// The list of groups is an exception: listGroups reads it for the first check that needs it, and the others share it.
-	// listing is a lock for the next three fields. It is a channel, because a wait for a mutex would stop the fake clock of tests
+	// listing is a lock for the next three fields. It is no mutex, because a wait for a mutex would stop the fake clock of tests
 	// that use synctest.
-	listing chan struct{}
+	listing *budget.Slots
 	listed  []admin.Group
 	listErr error
 	hasList bool

@@ -51,19 +51,19 @@ type describeConfigs struct {
 	replicas               *replica.Replicas
 	relay                  Relay
 	mirrors                Mirrors
-	mirrorSlots            chan struct{} // limits the concurrent reports on mirrors
+	mirrorSlots            *budget.Slots // limits the concurrent reports on mirrors
 	tiering                Tiering
 	shares                 *share.Manager
 	shareGroups            *group.Shares
 	reporter               Reporter
 	ownLogins              func(context.Context) []accessstatus.Login
-	identitySlots          chan struct{} // limits the concurrent calls of ownLogins
+	identitySlots          *budget.Slots // limits the concurrent calls of ownLogins
 	controller             Controller
-	deletionSlots          chan struct{} // limits the concurrent reports on deletions
+	deletionSlots          *budget.Slots // limits the concurrent reports on deletions
 	faults                 *faults.List
 	losses                 *losses.Store
 	countLosses            func() int
-	lossSlots              chan struct{} // limits the concurrent reports on losses
+	lossSlots              *budget.Slots // limits the concurrent reports on losses
 	restoreProblems        func() []diagnose.Problem
 	describeRestoredTopics func(context.Context, []string) map[string]diagnose.RestoredTopic
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
@@ -33,8 +34,8 @@ type fromController struct {
 	roleRefusals, stopRefusals refusalLog // log the partitions for which LeaderAndIsr or StopReplica fails
 
 	// busy is the lock that a request holds, and guards the fields below. StopReplica can wait for ZooKeeper while it holds
-	// the lock. It is a channel of capacity 1, because a goroutine that waits for a mutex would stop the simulated clock of tests.
-	busy   chan struct{}
+	// the lock. It is no mutex, because a goroutine that waits for a mutex would stop the simulated clock of tests.
+	busy   *budget.Slots
 	epoch  int32  // the epoch of the latest controller
 	client string // client id of the latest controller
 	newest uint64 // number of the latest connection of this client; later connections have higher numbers
@@ -53,14 +54,11 @@ type Received struct {
 	Roles atomic.Int64
 }
 
-func (h *fromController) lock()   { h.busy <- struct{}{} }
-func (h *fromController) unlock() { <-h.busy }
-
 // waitIdle waits until the current request, if any, has taken full effect. It is not enough to see a change in h.view: the view
 // shows the deletion of a topic, for example, before the group coordinator has removed the topic's offsets.
 func (h *fromController) waitIdle() {
-	h.lock()
-	defer h.unlock()
+	h.busy.Take()
+	defer h.busy.Release()
 }
 
 // admit refuses a request that is unauthorized, is for an earlier registration, or arrives late. It also remembers the latest

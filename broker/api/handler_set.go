@@ -104,7 +104,7 @@ func (h *handlerSet) buildClusterHandlers(d *Deps, codes errorCodes, creator *au
 		coordinators: d.Coordinators,
 		codes:        codes,
 		received:     cmp.Or(d.Received, new(Received)),
-		busy:         make(chan struct{}, 1),
+		busy:         budget.NewSlots(1),
 		roleRefusals: refusalLog{log: d.Logger},
 		stopRefusals: refusalLog{log: d.Logger},
 	}
@@ -202,17 +202,17 @@ func (h *handlerSet) buildAdminHandlers(d *Deps, codes errorCodes) {
 		shareGroups:            d.Coordinators.ShareGroups,
 		reporter:               d.Reporter,
 		ownLogins:              d.OwnLogins,
-		identitySlots:          make(chan struct{}, maxIdentityReports),
+		identitySlots:          budget.NewSlots(maxIdentityReports),
 		controller:             d.Controller,
-		deletionSlots:          make(chan struct{}, maxDeletionReports),
+		deletionSlots:          budget.NewSlots(maxDeletionReports),
 		faults:                 d.Faults,
 		losses:                 d.Losses,
 		countLosses:            d.CountLosses,
-		lossSlots:              make(chan struct{}, maxLossReports),
+		lossSlots:              budget.NewSlots(maxLossReports),
 		restoreProblems:        d.RestoreProblems,
 		describeRestoredTopics: d.RestoredTopics,
 		mirrors:                d.Mirrors,
-		mirrorSlots:            make(chan struct{}, maxMirrorReports),
+		mirrorSlots:            budget.NewSlots(maxMirrorReports),
 	}
 }
 

@@ -44,8 +44,8 @@ func (h *fromController) leaderAndISR(
 func (h *fromController) applyRoles(
 	ctx context.Context, r *server.Request, req *kmsg.LeaderAndISRRequest, changes []replica.RoleChange,
 ) ([]error, error) {
-	h.lock()
-	defer h.unlock()
+	h.busy.Take()
+	defer h.busy.Release()
 	if err := h.admit(r, req.ControllerEpoch, req.BrokerEpoch); err != nil {
 		return nil, err
 	}

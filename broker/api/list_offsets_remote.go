@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/replica"
 )
@@ -73,14 +72,14 @@ func (h *replicaHandlers) searchRemote(ctx context.Context, r *server.Request, r
 // searchAll runs the searches, at most maxSearches at a time, and writes their results into the response.
 func (h *replicaHandlers) searchAll(ctx context.Context, version int16, searches []remoteSearch) {
 	var all sync.WaitGroup
-	slots := make(chan struct{}, maxSearches)
+	slots := budget.NewSlots(maxSearches)
 	for _, s := range searches {
-		if err := async.Acquire(ctx, slots); err != nil {
+		if err := slots.Acquire(ctx); err != nil {
 			s.out.ErrorCode = h.codes.of(err)
 			continue
 		}
 		all.Go(func() {
-			defer func() { <-slots }()
+			defer slots.Release()
 			found, err := s.partition.SearchOffsets(ctx, s.request)
 			setListedOffset(s.out, found)
 			s.out.ErrorCode = h.listOffsetsCode(version, err)

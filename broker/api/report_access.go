@@ -3,7 +3,6 @@ package api
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/report/accessstatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
@@ -64,10 +63,10 @@ func identityReport(res *describedResource) (value any) {
 	// res.ownLogins finds that out by asking the next broker in the cluster's list, which may be asking this one at the same time. So
 	// the wait must not block other DescribeConfigs requests. It yields. The semaphore identitySlots limits it instead of the route.
 	res.sender.Yield(func() {
-		if err := async.Acquire(res.ctx, res.identitySlots); err != nil {
+		if err := res.identitySlots.Acquire(res.ctx); err != nil {
 			return
 		}
-		defer func() { <-res.identitySlots }()
+		defer res.identitySlots.Release()
 		value = accessstatus.Broker{Logins: res.ownLogins(res.ctx), Tiered: res.tiering != nil}
 	})
 	return value

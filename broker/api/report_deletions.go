@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
@@ -54,10 +53,10 @@ func (res *describedResource) askForDeletions(right acl.Operation, ask func() ([
 	var topics []replicastatus.Deletion
 	var err error
 	res.sender.Yield(func() {
-		if err = async.Acquire(res.ctx, res.deletionSlots); err != nil {
+		if err = res.deletionSlots.Acquire(res.ctx); err != nil {
 			return
 		}
-		defer func() { <-res.deletionSlots }()
+		defer res.deletionSlots.Release()
 		topics, err = ask()
 	})
 	if err != nil {

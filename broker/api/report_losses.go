@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
@@ -59,11 +58,11 @@ func (res *describedResource) answerLossQuery(q replicastatus.LossQuery) (list d
 	if res.zooKeeperLost != nil && res.zooKeeperLost() {
 		return list, errLossesWithoutZooKeeper
 	}
-	res.sender.Yield(func() { err = async.Acquire(res.ctx, res.lossSlots) })
+	res.sender.Yield(func() { err = res.lossSlots.Acquire(res.ctx) })
 	if err != nil {
 		return list, err
 	}
-	defer func() { <-res.lossSlots }()
+	defer res.lossSlots.Release()
 	var selected []replicastatus.Loss
 	res.sender.Yield(func() { selected, err = res.losses.List(res.ctx) })
 	if err != nil {

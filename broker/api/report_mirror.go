@@ -10,7 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -114,10 +113,10 @@ func mirrorBrokerReport(res *describedResource) (value any) {
 	stop := context.AfterFunc(res.mirrors.Context(), cancel) // the work also ends when the mirrors stop
 	defer stop()
 	res.sender.Yield(func() {
-		if err := async.Acquire(res.ctx, res.mirrorSlots); err != nil {
+		if err := res.mirrorSlots.Acquire(res.ctx); err != nil {
 			return
 		}
-		defer func() { <-res.mirrorSlots }()
+		defer res.mirrorSlots.Release()
 		value = mirrorReportByName(ctx, res.mirrors, res.ConfigNames[0])
 	})
 	if mirror, restores := strings.CutPrefix(res.ConfigNames[0], mirrorstatus.RestorePrefix); restores && value != nil {

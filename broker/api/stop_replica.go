@@ -38,8 +38,8 @@ func (h *fromController) stopReplica(
 func (h *fromController) applyStops(
 	ctx context.Context, r *server.Request, req *kmsg.StopReplicaRequest, changes []replica.StopChange,
 ) ([]error, error) {
-	h.lock()
-	defer h.unlock()
+	h.busy.Take()
+	defer h.busy.Release()
 	if err := h.admit(r, req.ControllerEpoch, req.BrokerEpoch); err != nil {
 		return nil, err
 	}

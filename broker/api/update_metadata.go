@@ -49,8 +49,8 @@ func (h *fromController) updateMetadata(ctx context.Context, r *server.Request) 
 // applyMetadata merges a request into the view, and tells the coordinators about created and deleted topics. It refuses a request
 // that is not authorized, is meant for an earlier registration of this broker, or comes from an earlier controller.
 func (h *fromController) applyMetadata(r *server.Request, req updatemetadata.Request) error {
-	h.lock()
-	defer h.unlock()
+	h.busy.Take()
+	defer h.busy.Release()
 	if err := h.admit(r, req.ControllerEpoch, req.BrokerEpoch); err != nil {
 		return err
 	}

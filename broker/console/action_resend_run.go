@@ -85,11 +85,10 @@ func (r *request) runResender(
 ) (counts map[deadletters.Outcome]int64, more bool, err error) {
 	limited, cancel := context.WithTimeout(r.Context(), resendTime)
 	defer cancel()
-	release, err := r.actions.messages.reading.acquire(limited)
-	if err != nil {
-		return nil, false, err
+	if r.actions.messages.reading.Acquire(limited) != nil {
+		return nil, false, errBusy
 	}
-	defer release()
+	defer r.actions.messages.reading.Release()
 	counts = map[deadletters.Outcome]int64{}
 	resender.Report = func(l deadletters.Letter) {
 		counts[l.Outcome]++

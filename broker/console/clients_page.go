@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin/clients"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol/report/clientstatus"
 )
 
@@ -43,13 +44,12 @@ var clientOrders = map[string]order[clients.Application]{
 }
 
 func clientsHandler() handler {
-	reads := make(semaphore, maxClientReads)
+	reads := budget.NewSlots(maxClientReads)
 	return func(r *request) error {
-		release, err := reads.acquire(r.Context())
-		if err != nil {
-			return err
+		if reads.Acquire(r.Context()) != nil {
+			return errBusy
 		}
-		defer release()
+		defer reads.Release()
 		return showClients(r)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/internal/authlimit"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -39,8 +40,8 @@ type Console struct {
 	local      localSettings
 	notServing func() error
 	mux        http.ServeMux
-	requests   semaphore // limits all pages
-	aclReads   semaphore // limits the pages that read all ACLs
+	requests   *budget.Slots // limits all pages
+	aclReads   *budget.Slots // limits the pages that read all ACLs
 	memory     *memoryBudget
 }
 
@@ -49,8 +50,8 @@ var _ http.Handler = (*Console)(nil)
 // New returns the console. It connects to the cluster only when somebody opens a page.
 func New(cfg Config) *Console {
 	cfg.setDefaults()
-	c := &Console{notServing: cfg.NotServing, messages: newMessages(cfg.Schemas), requests: make(semaphore, maxRequests)}
-	c.aclReads = make(semaphore, maxACLReads)
+	c := &Console{notServing: cfg.NotServing, messages: newMessages(cfg.Schemas), requests: budget.NewSlots(maxRequests)}
+	c.aclReads = budget.NewSlots(maxACLReads)
 	c.memory = newMemoryBudget(cmp.Or(cfg.ReadingBytes, math.MaxInt64), cfg.Partitions)
 	c.layout = &layout{files: readFiles(), brokerID: cfg.BrokerID, version: cfg.Version, logins: cfg.Logins, logger: cfg.Logger}
 	c.layout.cluster = clusterName{configured: cfg.ClusterName, address: cfg.Address}
@@ -112,12 +113,11 @@ func (c *Console) servePage(w http.ResponseWriter, hr *http.Request, rt route) {
 	defer cancel()
 	v := c.logins.visitor(hr)
 	v.section = rt.section
-	releasePageSlot, err := c.requests.acquire(ctx)
-	if err != nil {
-		c.layout.fail(w, v, asProblem(err))
+	if c.requests.Acquire(ctx) != nil {
+		c.layout.fail(w, v, errBusy)
 		return
 	}
-	defer releasePageSlot()
+	defer c.requests.Release()
 	s := c.logins.session(hr)
 	if s == nil {
 		c.logins.refuse(w, hr, v)
@@ -145,12 +145,11 @@ func (c *Console) servePage(w http.ResponseWriter, hr *http.Request, rt route) {
 	}
 	defer releaseClient()
 	if rt.readsACLs {
-		releaseACLSlot, err := c.aclReads.acquire(ctx)
-		if err != nil {
-			c.layout.fail(w, v, asProblem(err))
+		if c.aclReads.Acquire(ctx) != nil {
+			c.layout.fail(w, v, errBusy)
 			return
 		}
-		defer releaseACLSlot()
+		defer c.aclReads.Release()
 	}
 	r := &request{
 		Request:  hr.WithContext(ctx),

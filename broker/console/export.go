@@ -15,11 +15,10 @@ import (
 
 // export sends all messages that a search finds as JSON Lines, in the format of "gracchus consume".
 func (ms *messages) export(r *request) error {
-	release, err := ms.downloads.acquire(r.Context())
-	if err != nil {
-		return err
+	if ms.downloads.Acquire(r.Context()) != nil {
+		return errBusy
 	}
-	defer release()
+	defer ms.downloads.Release()
 	name := r.URL.Query().Get("topic")
 	topic, err := search.Open(r.Context(), r.client, name)
 	if err != nil {

@@ -35,11 +35,10 @@ func (ms *messages) follow(r *request) error {
 	// Only polls count against maxLivePolls. A refused poll does no harm, because the page's script repeats it. Nothing would
 	// repeat the request that opens the page.
 	if isPoll := r.URL.Query().Has("at"); isPoll {
-		release, err := ms.following.tryAcquire()
-		if err != nil {
-			return err
+		if !ms.following.TryAcquire() {
+			return errBusy
 		}
-		defer release()
+		defer ms.following.Release()
 	}
 	name := r.URL.Query().Get("topic")
 	p, err := ms.readNew(r, name)

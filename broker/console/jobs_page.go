@@ -51,12 +51,11 @@ func (ms *messages) showJobs(r *request) error {
 	}
 	ctx, cancel = context.WithTimeout(r.Context(), pageTimeout)
 	defer cancel()
-	release, err := ms.reading.acquire(ctx)
-	if err != nil {
-		return err
+	if ms.reading.Acquire(ctx) != nil {
+		return errBusy
 	}
 	p.Result = peek.List(ctx, r.client, group, &state, query)
-	release()
+	ms.reading.Release()
 	p.Topics = state.Topics()
 	p.addNotes(state.Paused())
 	if p.More {

@@ -21,11 +21,10 @@ func (ms *messages) download(r *request) error {
 		return err
 	}
 	// Only a few downloads run at once, because the broker keeps the content in memory until a slow browser has all of it.
-	release, err := ms.downloads.acquire(r.Context())
-	if err != nil {
-		return err
+	if ms.downloads.Acquire(r.Context()) != nil {
+		return errBusy
 	}
-	defer release()
+	defer ms.downloads.Release()
 	at, m, err := ms.readMessage(r, selection)
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/schemas"
 	"github.com/gracchus-mq/gracchus/broker/console/search"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 const (
@@ -21,29 +22,28 @@ const (
 // messages reads and decodes messages for pages and downloads. It is safe for concurrent use.
 type messages struct {
 	registry  *schemas.Registry // the schema registry; may be nil, which its methods allow
-	reading   semaphore
-	downloads semaphore
-	following semaphore // limits the polls of the "Live" page, which shows messages as they arrive
+	reading   *budget.Slots
+	downloads *budget.Slots
+	following *budget.Slots // limits the polls of the "Live" page, which shows messages as they arrive
 }
 
 func newMessages(registry *schemas.Registry) *messages {
 	return &messages{
 		registry:  registry,
-		reading:   make(semaphore, maxReaders),
-		downloads: make(semaphore, maxReaders),
-		following: make(semaphore, maxLivePolls),
+		reading:   budget.NewSlots(maxReaders),
+		downloads: budget.NewSlots(maxReaders),
+		following: budget.NewSlots(maxLivePolls),
 	}
 }
 
 // open waits until a page may read, and returns a topic that decodes its messages. The caller calls done at the end.
 func (ms *messages) open(ctx context.Context, client *kgo.Client, name string) (topic *search.Topic, done func(), err error) {
-	release, err := ms.reading.acquire(ctx)
-	if err != nil {
-		return nil, nil, err
+	if ms.reading.Acquire(ctx) != nil {
+		return nil, nil, errBusy
 	}
 	topic, err = search.Open(ctx, client, name)
 	if err != nil {
-		release()
+		ms.reading.Release()
 		return nil, nil, err
 	}
 	wait := schemaWait
@@ -54,7 +54,7 @@ func (ms *messages) open(ctx context.Context, client *kgo.Client, name string) (
 	ms.setDecoder(schemaCtx, topic)
 	return topic, func() {
 		cancel()
-		release()
+		ms.reading.Release()
 	}, nil
 }
 

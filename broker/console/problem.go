@@ -23,6 +23,12 @@ type problem struct {
 
 func (p problem) Error() string { return p.title }
 
+var errBusy = problem{
+	status: http.StatusServiceUnavailable,
+	title:  "The console is busy",
+	text:   "Others are reading pages or messages. Try again soon.",
+}
+
 func asProblem(err error) problem {
 	if p, ok := errors.AsType[problem](err); ok {
 		return p

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/mirrors"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // anonymous is the id of the session that all visitors without a login share.
@@ -20,7 +20,7 @@ const anonymous = ""
 // session is one login. Its client is opened on demand, and closed after clientIdle without a request.
 type session struct {
 	id, user, password string
-	opening            chan struct{} // a lock, which is held while a request gets or opens the client
+	opening            *budget.Slots // a lock, which is held while a request gets or opens the client
 
 	// What the session has recently read from the cluster.
 	metadata    cached[*kmsg.MetadataResponse]
@@ -97,7 +97,7 @@ func (all *sessions) start(user, password string, client *kgo.Client) *session {
 }
 
 func (all *sessions) add(id, user, password string, client *kgo.Client) *session {
-	s := &session{id: id, user: user, password: password, opening: make(chan struct{}, 1), open: client, lastUsed: time.Now()}
+	s := &session{id: id, user: user, password: password, opening: budget.NewSlots(1), open: client, lastUsed: time.Now()}
 	all.mu.Lock()
 	if old := all.byID[id]; old != nil {
 		all.mu.Unlock()
@@ -117,10 +117,10 @@ func (all *sessions) add(id, user, password string, client *kgo.Client) *session
 // connect returns the client of a session, and opens it if necessary. The caller calls release when
 // it needs the client no longer.
 func (all *sessions) connect(ctx context.Context, s *session) (client *kgo.Client, release func(), err error) {
-	if err := async.Acquire(ctx, s.opening); err != nil {
+	if err := s.opening.Acquire(ctx); err != nil {
 		return nil, nil, err
 	}
-	defer func() { <-s.opening }()
+	defer s.opening.Release()
 	release = func() { all.release(s) }
 	if client := all.useOpenClient(s); client != nil {
 		return client, release, nil

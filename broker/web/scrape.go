@@ -24,15 +24,15 @@ const (
 // serveMetrics serves a scrape. It streams the response instead of building it in memory first. With 10,000 partitions it has
 // more than 20 MB, and allocating that much would start the garbage collector, which delays requests.
 func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
-	select {
-	case s.scrapes <- struct{}{}:
-		defer func() { <-s.scrapes }()
-	case <-time.After(scrapeWait):
-		http.Error(w, "too many others read the metrics, and do it slowly; try again later", http.StatusServiceUnavailable)
-		return
-	case <-r.Context().Done():
+	waiting, cancel := context.WithTimeout(context.Background(), scrapeWait)
+	defer cancel()
+	if !s.scrapes.AcquireUntil(waiting, r.Context().Done()) {
+		if r.Context().Err() == nil {
+			http.Error(w, "too many others read the metrics, and do it slowly; try again later", http.StatusServiceUnavailable)
+		}
 		return
 	}
+	defer s.scrapes.Release()
 	write := s.cfg.Metrics.Write
 	if s.cfg.Settings.TotalsOnly || r.URL.Query().Get("partitions") == "false" {
 		write = s.cfg.Metrics.WriteTotals

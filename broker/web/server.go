@@ -16,6 +16,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/internal/authlimit"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
@@ -57,7 +58,7 @@ type Server struct {
 	http        *http.Server
 	socket      net.Listener
 	serving     chan struct{} // closed when the last goroutine of Start has ended
-	scrapes     chan struct{} // has an element for each scrape that is being served
+	scrapes     *budget.Slots // limits the scrapes that are being served
 	connections *connections
 	attempts    authlimit.Limit // limits the attempts to log in
 
@@ -69,7 +70,7 @@ type Server struct {
 
 // New returns the port. It opens nothing.
 func New(cfg Config) *Server {
-	s := &Server{cfg: cfg, serving: make(chan struct{}), scrapes: make(chan struct{}, maxScrapes), connections: newConnections()}
+	s := &Server{cfg: cfg, serving: make(chan struct{}), scrapes: budget.NewSlots(maxScrapes), connections: newConnections()}
 	s.SetNames()
 	s.http = &http.Server{
 		Handler:           s.handler(),

@@ -9,7 +9,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
@@ -26,14 +26,14 @@ type Store struct {
 	zk        *zkmeta.ACLs
 	log       *slog.Logger
 	current   atomic.Pointer[acl.Snapshot]
-	busy      chan struct{}            // a semaphore with one slot, held while a goroutine reads or writes ACLs
+	busy      *budget.Slots            // a semaphore with one slot, held while a goroutine reads or writes ACLs
 	loaded    map[acl.PatternKind]bool // the kinds that were loaded at least once; guarded by busy
 	listeners [2]*zkmeta.Listener
 }
 
 // New returns a store without ACLs. The caller must pass session events to OnSession.
 func New(zk *zkmeta.ACLs, policy acl.Policy, log *slog.Logger) *Store {
-	s := &Store{zk: zk, log: log, busy: make(chan struct{}, 1), loaded: map[acl.PatternKind]bool{}}
+	s := &Store{zk: zk, log: log, busy: budget.NewSlots(1), loaded: map[acl.PatternKind]bool{}}
 	s.current.Store(acl.NewSnapshot(policy))
 	for i, kind := range []acl.PatternKind{acl.Literal, acl.Prefixed} {
 		s.listeners[i] = zkmeta.NewListener(zk.Changes(kind), zkmeta.ListenerConfig{
@@ -75,16 +75,11 @@ func (s *Store) Stop(ctx context.Context) error {
 // Snapshot returns the current ACLs.
 func (s *Store) Snapshot() *acl.Snapshot { return s.current.Load() }
 
-// acquire waits until no other goroutine uses the ACLs in ZooKeeper. If it returns nil, the caller must call release.
-func (s *Store) acquire(ctx context.Context) error { return async.Acquire(ctx, s.busy) }
-
-func (s *Store) release() { <-s.busy }
-
 func (s *Store) load(ctx context.Context, kind acl.PatternKind) error {
-	if err := s.acquire(ctx); err != nil {
+	if err := s.busy.Acquire(ctx); err != nil {
 		return err
 	}
-	defer s.release()
+	defer s.busy.Release()
 	read, err := s.zk.All(ctx, kind)
 	if err != nil {
 		return err
@@ -116,10 +111,10 @@ func (s *Store) apply(ctx context.Context, kind acl.PatternKind, notifications [
 			patterns = append(patterns, p)
 		}
 	}
-	if err := s.acquire(ctx); err != nil {
+	if err := s.busy.Acquire(ctx); err != nil {
 		return err
 	}
-	defer s.release()
+	defer s.busy.Release()
 	read, err := s.zk.Get(ctx, patterns)
 	if err != nil {
 		return err

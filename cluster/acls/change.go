@@ -86,10 +86,10 @@ func (s *Store) edit(ctx context.Context, edits []zkmeta.ACLEdit) ([]zkmeta.Patt
 	if len(edits) == 0 {
 		return nil, nil
 	}
-	if err := s.acquire(ctx); err != nil {
+	if err := s.busy.Acquire(ctx); err != nil {
 		return nil, err
 	}
-	defer s.release()
+	defer s.busy.Release()
 	results := s.zk.Edit(ctx, edits)
 	succeeded := slices.DeleteFunc(slices.Clone(results), func(r zkmeta.PatternACLs) bool { return r.Err != nil })
 	s.update(succeeded, nil)

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 )
 
@@ -54,10 +53,10 @@ func (w *GroupWatcher) reload(ctx context.Context, stale staleGroups) (unusable 
 			w.markStale(stale)
 		}
 	}()
-	if err := async.Acquire(ctx, w.reading); err != nil { // one reload at a time, so that an older one cannot overwrite a newer one
+	if err := w.reading.Acquire(ctx); err != nil { // one reload at a time, so that an older one cannot overwrite a newer one
 		return nil, err
 	}
-	defer func() { <-w.reading }()
+	defer w.reading.Release()
 	current := *w.current.Load()
 	groups, err := w.namesToRead(ctx, stale, current)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
@@ -31,7 +32,7 @@ type GroupWatcher struct {
 	current      atomic.Pointer[map[string]*groupconfig.Settings] // by group; the map is immutable
 
 	wake    chan struct{}
-	reading chan struct{} // capacity 1; held during a read, so that an older one cannot overwrite a newer one
+	reading *budget.Slots // one slot, held during a read, so that an older one cannot overwrite a newer one
 	running async.Group
 
 	mu    sync.Mutex
@@ -40,7 +41,7 @@ type GroupWatcher struct {
 
 // NewGroupWatcher returns a watcher that has not started. The caller must pass session events to OnSession.
 func NewGroupWatcher(zk *zkmeta.Configs, brokerConfig *groupconfig.Broker, log *slog.Logger) *GroupWatcher {
-	w := &GroupWatcher{zk: zk, brokerConfig: brokerConfig, log: log, wake: make(chan struct{}, 1), reading: make(chan struct{}, 1)}
+	w := &GroupWatcher{zk: zk, brokerConfig: brokerConfig, log: log, wake: make(chan struct{}, 1), reading: budget.NewSlots(1)}
 	w.current.Store(&map[string]*groupconfig.Settings{})
 	w.watch = session.NewWatch(func(e session.WatchEvent) {
 		if group, ok := zkmeta.GroupOfPath(e.Path); ok {

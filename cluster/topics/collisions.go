@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -24,7 +24,7 @@ func collisionKey(name string) string { return strings.ToLower(metricName(name))
 
 // collisionIndex finds the topics whose names collide with a new one. It is safe for concurrent use.
 type collisionIndex struct {
-	reading chan struct{} // a semaphore with one slot, which guards list
+	reading *budget.Slots // a semaphore with one slot, which guards list
 	list    *zkmeta.TopicList
 
 	ignoreCase bool
@@ -34,7 +34,7 @@ type collisionIndex struct {
 }
 
 func newCollisionIndex(list *zkmeta.TopicList, ignoreCase bool) *collisionIndex {
-	return &collisionIndex{reading: make(chan struct{}, 1), list: list, ignoreCase: ignoreCase}
+	return &collisionIndex{reading: budget.NewSlots(1), list: list, ignoreCase: ignoreCase}
 }
 
 func (x *collisionIndex) canCollide(name string) bool {
@@ -42,10 +42,10 @@ func (x *collisionIndex) canCollide(name string) bool {
 }
 
 func (x *collisionIndex) refresh(ctx context.Context) error {
-	if err := async.Acquire(ctx, x.reading); err != nil {
+	if err := x.reading.Acquire(ctx); err != nil {
 		return err
 	}
-	defer func() { <-x.reading }()
+	defer x.reading.Release()
 	changes, err := x.list.Next(ctx, nil)
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // Create creates topics and waits until all their partitions have leaders in this broker's metadata cache. A topic whose leaders
@@ -112,12 +113,12 @@ func forEachByPartitions(n int, partitions func(i int) int, do func(i int)) {
 const maxParallel = 32
 
 func forEach(n int, do func(int)) {
-	slots := make(chan struct{}, maxParallel)
+	slots := budget.NewSlots(maxParallel)
 	var wg sync.WaitGroup
 	for i := range n {
-		slots <- struct{}{}
+		slots.Take()
 		wg.Go(func() {
-			defer func() { <-slots }()
+			defer slots.Release()
 			do(i)
 		})
 	}

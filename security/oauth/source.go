@@ -12,7 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // Token is a token with which this broker authenticates to other brokers.
@@ -37,7 +37,7 @@ type Source struct {
 	read   func(ctx context.Context) (Token, error)
 	logger *slog.Logger
 
-	busy  chan struct{} // a semaphore with one slot, which guards the fields below
+	busy  *budget.Slots // a semaphore with one slot, which guards the fields below
 	token Token
 	renew time.Time
 }
@@ -45,7 +45,7 @@ type Source struct {
 // NewSource takes the settings of the listener on which the broker authenticates, and the options of its
 // OAuthBearerLoginModule. It requests no token yet.
 func NewSource(cfg config.OAuth, options map[string]string, client Client, logger *slog.Logger) (*Source, error) {
-	s := &Source{cfg: cfg, logger: logger, busy: make(chan struct{}, 1)}
+	s := &Source{cfg: cfg, logger: logger, busy: budget.NewSlots(1)}
 	if cfg.TokenURL == "" {
 		s.read = func(context.Context) (Token, error) { return unsecuredToken(options, time.Now()) }
 		_, err := s.read(context.Background()) // only to check the options
@@ -93,10 +93,10 @@ func extensionsIn(options map[string]string) (map[string]string, error) {
 
 // Token returns a valid token. If a new one cannot be had, it returns the old one until that expires.
 func (s *Source) Token(ctx context.Context) (Token, error) {
-	if err := async.Acquire(ctx, s.busy); err != nil {
+	if err := s.busy.Acquire(ctx); err != nil {
 		return Token{}, err
 	}
-	defer func() { <-s.busy }()
+	defer s.busy.Release()
 	now := time.Now()
 	if now.Before(s.renew) {
 		return s.token, nil

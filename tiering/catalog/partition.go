@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/remote"
@@ -39,7 +40,7 @@ type metadataPartition struct {
 	tp             protocol.TopicPartition
 	tables         sync.Map      // remote.Partition to *remote.Table
 	loaded         atomic.Bool   // it was read to its end once
-	offsetRequests chan struct{} // a semaphore for ListOffsets requests
+	offsetRequests *budget.Slots // a semaphore for ListOffsets requests
 
 	mu           sync.Mutex
 	next         position
@@ -51,7 +52,7 @@ type metadataPartition struct {
 func newMetadataPartition(index int32, start int64) *metadataPartition {
 	return &metadataPartition{
 		tp:             protocol.TopicPartition{Topic: remoteconfig.MetadataTopicName, Partition: index},
-		offsetRequests: make(chan struct{}, maxOffsetRequests),
+		offsetRequests: budget.NewSlots(maxOffsetRequests),
 		next:           position{start, record.NoLeaderEpoch},
 		changed:        make(chan struct{}),
 	}

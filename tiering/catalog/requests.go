@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster/peer"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // This file has the requests with which a broker reads __remote_log_metadata. The broker reads it like an ordinary consumer.
@@ -39,10 +38,10 @@ func errorFor(code int16) error {
 // listOffset returns the latest or the earliest offset of m. It sends ListOffsets as a client, and not as a replica, because a new
 // leader gives a client an offset only once its high watermark covers all committed records.
 func (c *consumer) listOffset(ctx context.Context, m *metadataPartition, timestamp int64) (int64, error) {
-	if err := async.Acquire(ctx, m.offsetRequests); err != nil {
+	if err := m.offsetRequests.Acquire(ctx); err != nil {
 		return 0, err
 	}
-	defer func() { <-m.offsetRequests }()
+	defer m.offsetRequests.Release()
 	state, ok := c.cfg.View.Snapshot().Partition(m.tp)
 	if !ok || state.Leader < 0 {
 		return 0, kerr.LeaderNotAvailable

@@ -8,7 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 )
@@ -37,13 +37,13 @@ type topicFinder struct {
 	cfg   Config
 	found atomic.Pointer[metadataTopic]
 
-	lock          chan struct{} // guards the fields below; held while waiting for ZooKeeper, so a channel lets waiters give up
+	lock          *budget.Slots // guards the fields below; held while waiting for ZooKeeper, so waiters must be able to give up
 	err           error         // the error of the last search, or nil
 	searchEndedAt time.Time
 }
 
 func newTopicFinder(cfg Config) *topicFinder {
-	return &topicFinder{cfg: cfg, lock: make(chan struct{}, 1)}
+	return &topicFinder{cfg: cfg, lock: budget.NewSlots(1)}
 }
 
 // current returns the topic, or nil if it must be found first.
@@ -59,10 +59,10 @@ func (f *topicFinder) current() *metadataTopic {
 //
 // tiered is the partition that needs the topic. It is only passed on to Config.Topic.
 func (f *topicFinder) find(ctx context.Context, tiered protocol.TopicPartition) (*metadataTopic, error) {
-	if err := async.Acquire(ctx, f.lock); err != nil {
+	if err := f.lock.Acquire(ctx); err != nil {
 		return nil, err
 	}
-	defer func() { <-f.lock }()
+	defer f.lock.Release()
 	if t := f.current(); t != nil { // another goroutine may have found it meanwhile
 		return t, nil
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/protocol/report/tierstatus"
 	"github.com/gracchus-mq/gracchus/storage/remote"
@@ -50,7 +51,7 @@ type Reader struct {
 	catalog       Catalog
 	settings      func() *remoteconfig.Config
 	noWait        context.Context // a context that has ended, for calls that must not wait
-	batchCopySlot chan struct{}   // a semaphore: only one OffsetForTimestamp at a time may hold a copy of a batch
+	batchCopySlot *budget.Slots   // a semaphore: only one OffsetForTimestamp at a time may hold a copy of a batch
 	indexes       *indexes
 	cache         *cache
 	failures      *failures
@@ -70,7 +71,7 @@ func New(cfg Config) *Reader {
 		catalog:       cfg.Catalog,
 		settings:      cfg.Settings,
 		noWait:        noWait,
-		batchCopySlot: make(chan struct{}, 1),
+		batchCopySlot: budget.NewSlots(1),
 		indexes:       newIndexes(cfg.Store, indexBytes, cfg.Limits.Downloads),
 		failures:      newFailures(cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))),
 		stats:         &stats{topics: map[string]topicStats{}},

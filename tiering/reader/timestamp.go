@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math"
 
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 	"github.com/gracchus-mq/gracchus/replica"
@@ -153,10 +152,10 @@ func (t *timeSearch) searchBatch(ctx context.Context, r *commitlog.Range) (found
 		return notFound, nil
 	}
 	// This semaphore bounds the memory: only one search at a time holds a copy of a batch.
-	if err := async.Acquire(ctx, t.reader.batchCopySlot); err != nil {
+	if err := t.reader.batchCopySlot.Acquire(ctx); err != nil {
 		return notFound, err
 	}
-	defer func() { <-t.reader.batchCopySlot }()
+	defer t.reader.batchCopySlot.Release()
 	batch, err := r.AppendTo(nil)
 	if err != nil {
 		return notFound, err

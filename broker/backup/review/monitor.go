@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -30,7 +31,7 @@ type Monitor struct {
 
 	state   atomic.Pointer[State]
 	checked atomic.Bool   // Check has ended, or there is no review; until then, IsOnHold is true for all topics
-	reading chan struct{} // a lock that Refresh holds, so that an older state cannot replace a newer one
+	reading *budget.Slots // a lock that Refresh holds, so that an older state cannot replace a newer one
 
 	mu       sync.Mutex
 	diverged map[protocol.TopicPartition]bool // logs with records from before the restore that their leader lacks
@@ -67,7 +68,7 @@ func Open(ctx context.Context, cfg Config, zk *zkmeta.Client) (*Monitor, error) 
 	m := &Monitor{
 		cfg:      cfg,
 		zk:       zk,
-		reading:  make(chan struct{}, 1),
+		reading:  budget.NewSlots(1),
 		diverged: map[protocol.TopicPartition]bool{},
 		wakeup:   make(chan struct{}, 1),
 	}
@@ -105,10 +106,10 @@ func (m *Monitor) Refresh(ctx context.Context) error {
 	if !m.state.Load().Exists() {
 		return nil
 	}
-	if err := async.Acquire(ctx, m.reading); err != nil {
+	if err := m.reading.Acquire(ctx); err != nil {
 		return err
 	}
-	defer func() { <-m.reading }()
+	defer m.reading.Release()
 	s, err := readChanged(ctx, m.zk.Session(), m.state.Load(), m.watch)
 	if err != nil {
 		return err

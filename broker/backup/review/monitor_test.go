@@ -41,13 +41,13 @@ func TestRolesAreRequestedAfterAFailedRefresh(t *testing.T) {
 		requests := 0
 		hooks := Hooks{Delete: func([]protocol.TopicPartition) error { return nil }, ResendRoles: func() { requests++ }}
 
-		m.reading <- struct{}{} // Refresh waits for this lock until it times out
+		m.reading.Take() // Refresh waits for this lock until it times out
 		limited, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		if err := m.deleteDiscarded(limited, hooks); !errors.Is(err, context.DeadlineExceeded) || requests != 0 {
 			t.Fatalf("the first attempt has made %d requests: %v", requests, err)
 		}
-		<-m.reading
+		m.reading.Release()
 
 		for range 2 {
 			must(m.Refresh(ctx))

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/protocol/fault"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -29,7 +30,7 @@ type List struct {
 	log           *slog.Logger
 
 	// turn is a lock around each use of ZooKeeper. With it, an older list cannot replace a newer one.
-	turn chan struct{}
+	turn *budget.Slots
 	copy atomic.Pointer[snapshot]
 
 	watch    *session.Watch
@@ -45,7 +46,7 @@ type snapshot struct {
 
 // NewList returns a List that must get the events of the session (OnSession).
 func NewList(zk *zkmeta.Faults, zooKeeperLost func() bool, log *slog.Logger) *List {
-	l := &List{zk: zk, zooKeeperLost: zooKeeperLost, log: log, turn: make(chan struct{}, 1), outdated: make(chan struct{}, 1)}
+	l := &List{zk: zk, zooKeeperLost: zooKeeperLost, log: log, turn: budget.NewSlots(1), outdated: make(chan struct{}, 1)}
 	l.watch = session.NewWatch(func(session.WatchEvent) { async.Signal(l.outdated) })
 	l.copy.Store(&snapshot{replaced: make(chan struct{})})
 	return l
@@ -136,10 +137,10 @@ func (l *List) Clear(ctx context.Context, id, user string) error {
 func (l *List) edit(ctx context.Context, change func(*zkmeta.FaultList) (changed bool)) error {
 	ctx, cancel := context.WithTimeout(ctx, zooKeeperTimeout)
 	defer cancel()
-	if err := async.Acquire(ctx, l.turn); err != nil {
+	if err := l.turn.Acquire(ctx); err != nil {
 		return err
 	}
-	defer func() { <-l.turn }()
+	defer l.turn.Release()
 	all, err := l.zk.Update(ctx, l.watch, change)
 	if err != nil {
 		return err

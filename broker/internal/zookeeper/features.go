@@ -11,6 +11,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
@@ -34,7 +35,7 @@ type Features struct {
 	watch     *session.Watch     // on /feature
 	brokers   *zkmeta.BrokerList // the registrations; used only during Update
 	dirty     chan struct{}      // signalled when /feature or the registrations must be read again
-	updating  chan struct{}      // a lock that Update holds, so that the cached epoch never goes back
+	updating  *budget.Slots      // a lock that Update holds, so that the cached epoch never goes back
 	running   async.Group
 }
 
@@ -46,7 +47,7 @@ func NewFeatures(c *Connection, brokerID int32) *Features {
 }
 
 func newFeatures(zk *zkmeta.Client, brokerID int32, logger *slog.Logger) *Features {
-	f := &Features{brokerID: brokerID, zk: zk, logger: logger, dirty: make(chan struct{}, 1), updating: make(chan struct{}, 1)}
+	f := &Features{brokerID: brokerID, zk: zk, logger: logger, dirty: make(chan struct{}, 1), updating: budget.NewSlots(1)}
 	f.watch = session.NewWatch(func(session.WatchEvent) { f.changed() })
 	f.brokers = zk.Brokers.NewList(f.changed)
 	f.finalized.Store(&feature.Finalized{Epoch: -1})
@@ -91,10 +92,10 @@ func (f *Features) Start(context.Context) error {
 // Update brings /feature and Finalized up to date with the registrations. It logs a failure. The next
 // session, or the next change of /feature or of the brokers, tries again.
 func (f *Features) Update(ctx context.Context) {
-	if async.Acquire(ctx, f.updating) != nil {
+	if f.updating.Acquire(ctx) != nil {
 		return
 	}
-	defer func() { <-f.updating }()
+	defer f.updating.Release()
 	err := f.update(ctx)
 	for errors.Is(err, session.ErrBadVersion) { // another broker was faster
 		err = f.update(ctx)

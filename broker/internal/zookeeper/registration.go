@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
@@ -24,7 +25,7 @@ type Registration struct {
 
 	epoch       atomic.Int64
 	first       chan struct{} // closed after the first registration
-	registering chan struct{} // a lock that Register holds
+	registering *budget.Slots // a lock that Register holds
 	saved       session.ID    // the session that was saved to disk; guarded by registering
 
 	registeredSession atomic.Int64  // the session of the latest registration
@@ -43,7 +44,7 @@ func NewRegistration(c *Connection) *Registration {
 		maxWait:     c.cfg.Settings.SessionTimeout + 5*time.Second, // with a margin for ZooKeeper to notice the expiry
 		logger:      c.cfg.Env.Logger,
 	}
-	r.registering = make(chan struct{}, 1)
+	r.registering = budget.NewSlots(1)
 	r.first = make(chan struct{})
 	r.due = make(chan struct{}, 1)
 	r.epoch.Store(-1)
@@ -60,10 +61,10 @@ func (r *Registration) Registered() <-chan struct{} { return r.first }
 
 // Register registers the broker in a session.
 func (r *Registration) Register(ctx context.Context, id session.ID) error {
-	if err := async.Acquire(ctx, r.registering); err != nil {
+	if err := r.registering.Acquire(ctx); err != nil {
 		return err
 	}
-	defer func() { <-r.registering }()
+	defer r.registering.Release()
 	r.saveSession(ctx, id)
 	node := r.node.Load()
 	epoch, err := r.zk.Register(ctx, id, withTimestamp(node))

@@ -82,17 +82,6 @@ func WaitGroup(ctx context.Context, wg *sync.WaitGroup) error {
 	return Wait(ctx, ended)
 }
 
-// Acquire takes a slot of a channel that serves as a semaphore. If ctx ends first, it returns the
-// error of ctx. Otherwise the caller later frees the slot by receiving from the channel.
-func Acquire(ctx context.Context, slots chan<- struct{}) error {
-	select {
-	case slots <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // Signal wakes the receiver of a channel with capacity 1. It never waits: a signal that is still
 // pending also stands for this one.
 func Signal(c chan<- struct{}) {

@@ -26,12 +26,6 @@ func TestWaitsEndWithTheContext(t *testing.T) {
 			wg.Go(func() { time.Sleep(time.Second) })
 			return WaitGroup(ctx, &wg)
 		},
-		"Acquire": func(ctx context.Context) error {
-			slots := make(chan struct{}, 1)
-			slots <- struct{}{}
-			time.AfterFunc(time.Second, func() { <-slots })
-			return Acquire(ctx, slots)
-		},
 	} {
 		for limit, want := range map[time.Duration]error{time.Millisecond: context.DeadlineExceeded, time.Hour: nil} {
 			synctest.Test(t, func(t *testing.T) {

@@ -13,7 +13,7 @@ const LongestTurn = 20 * time.Millisecond
 // Slots is a semaphore that also counts the waits for it. Goroutines get their slots in the order of their calls. It is safe
 // for concurrent use.
 type Slots struct {
-	// taken has an element for each slot in use. It is a plain channel instead of a semaphore.Weighted for the sake of tests:
+	// taken has an element for each slot in use. It is a plain channel instead of a Weighted for the sake of tests:
 	// brokers in different testing/synctest bubbles share some slots, and all waiters of a Weighted must be in one bubble.
 	taken   chan struct{}
 	waiting atomic.Int64
@@ -23,7 +23,8 @@ type Slots struct {
 // NewSlots returns a semaphore with n slots, but at least one.
 func NewSlots(n int) *Slots { return &Slots{taken: make(chan struct{}, max(n, 1))} }
 
-// Acquire waits for a slot. If ctx ends during the wait, it returns the error of ctx. Otherwise Release must follow.
+// Acquire waits for a slot. If ctx ends during the wait, it returns the error of ctx. Otherwise Release must follow. It takes a
+// free slot even if ctx has ended.
 func (s *Slots) Acquire(ctx context.Context) error {
 	if acquired := s.AcquireUntil(ctx, nil); !acquired {
 		return ctx.Err()
@@ -35,10 +36,8 @@ func (s *Slots) Acquire(ctx context.Context) error {
 // Release.
 func (s *Slots) AcquireUntil(ctx context.Context, stop <-chan struct{}) bool {
 	// Try without waiting first, so that only real waits are counted.
-	select {
-	case s.taken <- struct{}{}:
+	if s.TryAcquire() {
 		return true
-	default:
 	}
 	s.waiting.Add(1)
 	defer s.waiting.Add(-1)
@@ -53,7 +52,17 @@ func (s *Slots) AcquireUntil(ctx context.Context, stop <-chan struct{}) bool {
 	return false
 }
 
-// Take is Acquire without a context, for slots that are only held for a short time.
+// TryAcquire takes a slot if one is free, and reports whether it did.
+func (s *Slots) TryAcquire() bool {
+	select {
+	case s.taken <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+// Take is Acquire without a context.
 func (s *Slots) Take() {
 	_ = s.Acquire(context.Background()) // it fails only when the context ends
 }

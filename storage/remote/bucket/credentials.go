@@ -12,7 +12,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -27,7 +27,7 @@ const (
 type credentialsCache struct {
 	source  keySource
 	signer  *credentials.Credentials // hands the current credentials to minio-go
-	loading chan struct{}            // a semaphore with one slot, held while a request asks the source
+	loading *budget.Slots            // a semaphore with one slot, held while a request asks the source
 	current atomic.Pointer[loadedKeys]
 }
 
@@ -47,7 +47,7 @@ func newKeyCache(settings remoteconfig.S3, region string, fsys vfs.FS, transport
 	if err != nil {
 		return nil, err
 	}
-	c := &credentialsCache{source: source, loading: make(chan struct{}, 1)}
+	c := &credentialsCache{source: source, loading: budget.NewSlots(1)}
 	c.signer = credentials.New(c)
 	c.current.Store(&loadedKeys{err: errors.New("the credentials are not loaded")})
 	if source.local { // the source needs no network, so a mistake can be reported at once
@@ -60,14 +60,14 @@ func newKeyCache(settings remoteconfig.S3, region string, fsys vfs.FS, transport
 func (c *credentialsCache) refresh(ctx context.Context) error {
 	keys := c.current.Load()
 	// If another request is renewing the credentials, this one does not wait for it while the old ones are valid.
-	otherRenews := keys.valid() && len(c.loading) > 0
+	otherRenews := keys.valid() && c.loading.Used() > 0
 	if time.Now().Before(keys.renew) || otherRenews {
 		return keys.err // nil, unless the last load has failed
 	}
-	if err := async.Acquire(ctx, c.loading); err != nil {
+	if err := c.loading.Acquire(ctx); err != nil {
 		return err
 	}
-	defer func() { <-c.loading }()
+	defer c.loading.Release()
 	old := c.current.Load()
 	if time.Now().Before(old.renew) { // another request has asked the source while this one waited
 		return old.err
