@@ -29,7 +29,7 @@ require (
 	go.etcd.io/bbolt v1.5.0 // the store of the embedded ZooKeeper
 	go.uber.org/goleak v1.3.0 // tests: goroutines left behind
 	go.yaml.in/yaml/v3 v3.0.5 // the file of gracchus apply; minio-go uses it too
-	golang.org/x/sync v0.25.0 // bounds of bytes that are in use and of concurrent work
+	golang.org/x/sync v0.25.0 // groups of goroutines, and callers that share one read
 	golang.org/x/sys v0.50.0 // open-file-description locks, statfs, fallocate
 	golang.org/x/term v0.47.0 // passwords that are typed
 	google.golang.org/genproto v0.0.0-20250603155806-513f23925822 // tests: the source of the built-in files of google/type

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
 
@@ -57,11 +57,14 @@ func AskInTurns[K, R any](ctx context.Context, what string, keys []K, entries fu
 	if total <= entriesInFlight {
 		return AskAll(keys, ask)
 	}
-	room := semaphore.NewWeighted(entriesInFlight)
+	room := budget.NewWeighted(entriesInFlight)
 	var done atomic.Int64
 	return AskAll(keys, func(key K) (result R, err error) {
-		weight := int64(min(entries(key), entriesInFlight))
-		if err := room.Acquire(ctx, weight); err != nil {
+		if err := ctx.Err(); err != nil {
+			return result, err
+		}
+		weight, err := room.Acquire(ctx, int64(entries(key)))
+		if err != nil {
 			return result, err
 		}
 		// The weight is released once: when this function returns, or after turnLimit if that comes first.

@@ -12,22 +12,18 @@ import (
 // that would make a state grow. Two things may exceed the limit: requests that are already being handled, and states that are
 // loaded from the log, which must be served in any case. Safe for concurrent use.
 type limit struct {
-	property  string // the name of the setting for the limit of bytes
-	keys      string // the keys' name in log lines, such as "transactional ids"
-	bytes     budget.Counter
-	requests  budget.Counter
-	shortages budget.Shortages // counts the refusals for lack of memory
-	logger    *slog.Logger
-	refusals  loglimit.Limit // limits the log lines about refused requests
+	property string // the name of the setting for the limit of bytes
+	keys     string // the keys' name in log lines, such as "transactional ids"
+	bytes    budget.Memory
+	requests budget.Counter
+	logger   *slog.Logger
+	refusals loglimit.Limit // limits the log lines about refused requests
 }
 
 // Budgets returns the usage of two budgets: the memory of all keys, under the given name, and the
 // slots that limit how many partitions are loaded at a time.
 func (r *Runtime[M, A]) Budgets(memoryName string) []budget.Usage {
-	return []budget.Usage{
-		r.limit.shortages.Usage(memoryName, r.limit.bytes.Limit, r.limit.bytes.Used()),
-		r.loadSlots.Usage("coordinator_loads"),
-	}
+	return []budget.Usage{r.limit.bytes.Usage(memoryName), r.loadSlots.Usage("coordinator_loads")}
 }
 
 // room returns by how much the states may grow. It is negative if they exceed the limit.
@@ -48,7 +44,7 @@ func (l *limit) charge(before, now Usage) {
 // refused counts and logs that a request was refused. It does not log the key, because clients may
 // choose very long ones.
 func (l *limit) refused() {
-	l.shortages.CountRefusal()
+	l.bytes.CountRefusal()
 	if l.refusals.Allow() {
 		message := fmt.Sprintf("refused a request because the %s use all the memory that is allowed for them", l.keys)
 		l.logger.Warn(message, "bytes", l.bytes.Used(), l.property, l.bytes.Limit)

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -27,7 +26,7 @@ func (d *directory) BeginAppend(bytes int) error {
 		return nil
 	}
 	begun := time.Now()
-	defer func() { a.shortages.CountWait(time.Since(begun)) }()
+	defer func() { a.CountWait(time.Since(begun)) }()
 	for !d.Hangs() {
 		time.Sleep(appendRetryDelay)
 		if a.enter(int64(bytes)) {
@@ -35,29 +34,27 @@ func (d *directory) BeginAppend(bytes int) error {
 		}
 	}
 	return fmt.Errorf("log directory %s completes no writes, and %d MiB of records already wait for it: %w",
-		d.path, a.limit>>20, kerr.KafkaStorageError)
+		d.path, a.Limit>>20, kerr.KafkaStorageError)
 }
 
-func (d *directory) EndAppend(bytes int) { d.appends.bytes.Add(-int64(bytes)) }
+func (d *directory) EndAppend(bytes int) { d.appends.Add(-int64(bytes)) }
 
 // appendBudget bounds the bytes of clients' records in the appends to one directory.
 type appendBudget struct {
-	limit     int64
-	shortages budget.Shortages
-	// Each append changes the field bytes. The padding keeps it off the cache lines of the fields that each operation reads.
-	_     [64]byte
-	bytes atomic.Int64
-	_     [64]byte
+	// Each append changes the usage. The padding keeps it off the cache lines of the fields that each operation reads.
+	_ [64]byte
+	budget.Memory
+	_ [64]byte
 }
 
 // enter reports whether an append of n bytes fits, and if so counts it. An append always fits if no other is under way, so that
 // one that is larger than the limit does not wait for ever.
 func (a *appendBudget) enter(n int64) bool {
-	entered := a.bytes.Add(n)
-	if entered <= a.limit || entered == n {
+	entered := a.Add(n)
+	if entered <= a.Limit || entered == n {
 		return true
 	}
-	a.bytes.Add(-n)
+	a.Add(-n)
 	return false
 }
 
@@ -67,7 +64,7 @@ func (a *appendBudget) enter(n int64) bool {
 func (s *Store) Budgets() []budget.Usage {
 	all := budget.Usage{Name: "directory_appends"}
 	for _, d := range s.Directories {
-		all.Merge(d.appends.shortages.Usage(all.Name, d.appends.limit, d.appends.bytes.Load()))
+		all.Merge(d.appends.Usage(all.Name))
 		all.Merge(d.writes.slots.shortages.Usage(all.Name, 0, 0)) // adds only the waits, with no limit and no bytes
 	}
 	return append([]budget.Usage{all}, s.cleaner.Budgets()...)

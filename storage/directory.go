@@ -85,7 +85,7 @@ func newDirectory(path string, fsys vfs.FS, reserve int64, failed chan<- *direct
 		checkpointRequest: make(chan struct{}, 1),
 		flushRequest:      make(chan struct{}, 1),
 	}
-	d.appends.limit = defaultAppendBytes
+	d.appends.Limit = defaultAppendBytes
 	d.fs = &watchedFS{fs: fsys, dir: d}
 	d.space = diskSpace{dir: d, fs: fsys, reserveSize: reserve, becameFull: make(chan struct{}, 1)}
 	d.checkpoints.dir = d

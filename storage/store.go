@@ -73,7 +73,7 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 	for _, path := range paths {
 		d := newDirectory(path, files.Retrying(fsys), cfg.ReserveBytes, failed, logger)
 		d.table = table
-		d.appends.limit = cmp.Or(cfg.AppendBytes, d.appends.limit)
+		d.appends.Limit = cmp.Or(cfg.AppendBytes, d.appends.Limit)
 		dirs = append(dirs, d)
 	}
 	if err := dirs.prepare(); err != nil {

@@ -13,8 +13,8 @@ import (
 // them blocks a thread, and Go ends a program that has more than 10,000 threads.
 const maxPendingWrites = 256
 
-// writeSlots is a semaphore that limits and counts the pending operations of a directory. Each operation takes a slot at
-// random, so that cores do not compete for one lock or one counter. The zero value is ready, and safe for concurrent use.
+// writeSlots is a semaphore that limits and counts the pending operations of a directory. Unlike with budget.Slots, each operation
+// takes a slot at random, so that cores do not compete for one lock or counter. The zero value is ready, and safe for concurrent use.
 type writeSlots struct {
 	all [maxPendingWrites]writeSlot
 

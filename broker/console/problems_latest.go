@@ -81,7 +81,7 @@ func (r *request) diagnosisSoon() *diagnosis {
 // readings, so that the diagnosis does not make a page wait for memory.
 func (r *request) diagnoseInBackground(maxWait time.Duration) {
 	const readings = 2 // this diagnosis, and another page
-	if r.memory.used.Load()+readings*r.memory.needed() > r.memory.limitBytes {
+	if r.memory.Used()+readings*r.memory.needed() > r.memory.Size() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), maxWait)

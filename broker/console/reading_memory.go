@@ -5,8 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	weighted "golang.org/x/sync/semaphore"
-
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
@@ -34,16 +32,13 @@ type admitFunc func(context.Context) (timeoutPerStep time.Duration, release func
 // memoryBudget limits the memory that all readings take together. Users cannot share a reading, because their rights may show them
 // different topics. A reading that needs more than the limit runs alone.
 type memoryBudget struct {
-	limitBytes int64
-	free       *weighted.Weighted // a semaphore with the size limitBytes
-	used       atomic.Int64       // the bytes that readings hold now, which the semaphore does not tell
-	shortages  budget.Shortages   // counts the waits for memory
-	partitions func() int         // returns the number of partitions in the cluster
-	groups     atomic.Int64       // the highest number of groups that any user has seen
+	*budget.Weighted
+	partitions func() int   // returns the number of partitions in the cluster
+	groups     atomic.Int64 // the highest number of groups that any user has seen
 }
 
 func newMemoryBudget(limitBytes int64, partitions func() int) *memoryBudget {
-	return &memoryBudget{limitBytes: limitBytes, free: weighted.NewWeighted(limitBytes), partitions: partitions}
+	return &memoryBudget{Weighted: budget.NewWeighted(limitBytes), partitions: partitions}
 }
 
 // sawGroups records that a reading has found n groups, for the estimates of later readings.
@@ -75,30 +70,20 @@ func (m *memoryBudget) scaledStepTimeout() time.Duration {
 // admit is an admitFunc. It waits for the memory of one reading, and returns errBusy if it does not get it within admitTimeout. It
 // reports its progress, so that the user sees why a page takes long.
 func (m *memoryBudget) admit(ctx context.Context) (timeoutPerStep time.Duration, release func(), err error) {
-	bytes := min(m.needed(), m.limitBytes) // a larger reading takes the whole semaphore
-	if acquired := m.free.TryAcquire(bytes); !acquired {
+	bytes := min(m.needed(), m.Size()) // a larger reading takes the whole semaphore
+	if acquired := m.TryAcquire(bytes); !acquired {
 		progress.Report(ctx, progress.Step{What: "waiting for other readings"})
 		ctx, cancel := context.WithTimeout(ctx, admitTimeout)
 		defer cancel()
-		begun := time.Now()
-		err := m.free.Acquire(ctx, bytes)
-		m.shortages.CountWait(time.Since(begun))
-		if err != nil {
+		if _, err := m.Acquire(ctx, bytes); err != nil {
 			return 0, nil, errBusy
 		}
 	}
 	if m.isLarge() {
 		progress.Report(ctx, progress.Step{What: "reading the partitions and groups"})
 	}
-	m.used.Add(bytes)
-	return m.scaledStepTimeout(), func() {
-		m.used.Add(-bytes)
-		m.free.Release(bytes)
-	}, nil
+	return m.scaledStepTimeout(), func() { m.Release(bytes) }, nil
 }
 
 // Budgets returns the usage of the memory for readings.
-func (c *Console) Budgets() []budget.Usage {
-	m := c.memory
-	return []budget.Usage{m.shortages.Usage("console_readings", m.limitBytes, m.used.Load())}
-}
+func (c *Console) Budgets() []budget.Usage { return []budget.Usage{c.memory.Usage("console_readings")} }

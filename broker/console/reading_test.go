@@ -71,8 +71,8 @@ func TestUsersReadALargeClusterInTurns(t *testing.T) {
 				})
 			}
 			users.Wait()
-			if got := time.Since(begun) / time.Second; got != turns || memory.used.Load() != 0 {
-				t.Errorf("%d partitions: %d turns, and %d bytes are still used", partitions, got, memory.used.Load())
+			if got := time.Since(begun) / time.Second; got != turns || memory.Used() != 0 {
+				t.Errorf("%d partitions: %d turns, and %d bytes are still used", partitions, got, memory.Used())
 			}
 		})
 	}
@@ -102,7 +102,7 @@ func TestAllMetadataIsReadWithinTheBudget(t *testing.T) {
 		if metadata, ok := req.(*kmsg.MetadataRequest); !ok || metadata.Topics != nil {
 			return
 		}
-		if console.Load().memory.used.Load() > 0 {
+		if console.Load().memory.Used() > 0 {
 			within.Add(1)
 		} else {
 			outside.Add(1)

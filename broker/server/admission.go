@@ -2,7 +2,7 @@ package server
 
 import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
-	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // admission records which shared resources the current request of a connection holds: slots, reserved memory and room
@@ -61,7 +61,7 @@ func (a *admission) acquireFetchSlot(c *conn, route *Route, size int) error {
 	if err := c.acquire(queue); err != nil {
 		return err
 	}
-	a.releaseFetch = async.AtLatest(sysbudget.LongestTurn, queue.Release)
+	a.releaseFetch = async.AtLatest(budget.LongestTurn, queue.Release)
 	return nil
 }
 
@@ -84,7 +84,7 @@ func (a *admission) acquireSlot(c *conn) error {
 
 // acquire waits for a slot. It returns errClosed if the connection ends first, or if the server is stopping and the time for the
 // last responses is over.
-func (c *conn) acquire(slots *sysbudget.Slots) error {
+func (c *conn) acquire(slots *budget.Slots) error {
 	if !slots.AcquireUntil(c.ctx, c.srv.drainExpired) {
 		return errClosed
 	}
@@ -100,7 +100,7 @@ func (a *admission) releaseSlot() {
 
 func (a *admission) releaseReserved() {
 	if a.reserved > 0 {
-		a.budgets.work.release(a.reserved)
+		a.budgets.work.Release(a.reserved)
 		a.reserved = 0
 	}
 }

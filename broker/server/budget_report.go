@@ -1,12 +1,12 @@
 package server
 
 import (
-	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // Budgets returns the usage of all limits of the server, under their names in the metrics.
-func (s *Server) Budgets() []sysbudget.Usage {
-	all := []sysbudget.Usage{
+func (s *Server) Budgets() []budget.Usage {
+	all := []budget.Usage{
 		s.overflow.usage("overflow_connections"), // the connections beyond the connection limits
 		s.unauthenticated.frames.usage("login_packets"),
 		// oversizedRequests counts the requests that exceeded MaxWorkBytes. That limit is for each request alone, so the amount in use is 0.
@@ -26,10 +26,10 @@ func (s *Server) Budgets() []sysbudget.Usage {
 //     the sum of the waits.
 //   - Clients that are suspected of not reading their responses share one slot for their fetches, nonReaders. The report adds only
 //     how often (Full) and how long (Waited) they have waited for it.
-func (s *Server) slotUsage() sysbudget.Usage {
+func (s *Server) slotUsage() budget.Usage {
 	const name = "handlers"
 	nonReaders := s.fetchQueues.nonReaders.Usage(name)
-	u := sysbudget.Usage{Name: name, Full: nonReaders.Full, Waited: nonReaders.Waited}
+	u := budget.Usage{Name: name, Full: nonReaders.Full, Waited: nonReaders.Waited}
 	for _, slots := range s.handlerSlots() {
 		u.Merge(slots.Usage(name))
 	}
@@ -37,7 +37,7 @@ func (s *Server) slotUsage() sysbudget.Usage {
 }
 
 // handlerSlots returns the slots of all routes that have a limit. Each has separate slots for clients and for brokers.
-func (s *Server) handlerSlots() (all []*sysbudget.Slots) {
+func (s *Server) handlerSlots() (all []*budget.Slots) {
 	for _, r := range s.routes {
 		if r != nil && r.MaxConcurrent > 0 {
 			all = append(all, r.clients.handling, r.brokers.handling)
@@ -47,11 +47,11 @@ func (s *Server) handlerSlots() (all []*sysbudget.Slots) {
 }
 
 // usages returns the usage of each budget, under a name that begins with prefix.
-func (b *budgets) usages(prefix string) []sysbudget.Usage {
+func (b *budgets) usages(prefix string) []budget.Usage {
 	limits := b.fetchResponses.fetchLimits
-	return []sysbudget.Usage{
+	return []budget.Usage{
 		b.frames.usage(prefix + "_requests"),
-		b.work.usage(prefix + "_work"),
+		b.work.Usage(prefix + "_work"),
 		b.responses.usage(prefix + "_responses"),
 		b.fetchResponses.usage(prefix + "_fetch_responses"),
 		limits.fileShortages.Usage(prefix+"_fetch_files", limits.maxFiles, b.fetchResponses.openFiles.Load()),

@@ -3,13 +3,13 @@ package server
 import (
 	"slices"
 
-	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 func (b *frameBudgets) inUse() int64 { return b.usage("").Used }
 
 // usage returns the usage of a budget.
-func (h *harness) usage(name string) sysbudget.Usage {
+func (h *harness) usage(name string) budget.Usage {
 	all := h.srv.Budgets()
-	return all[slices.IndexFunc(all, func(u sysbudget.Usage) bool { return u.Name == name })]
+	return all[slices.IndexFunc(all, func(u budget.Usage) bool { return u.Name == name })]
 }

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -44,7 +44,7 @@ func TestLargeFetchesTakeTurns(t *testing.T) {
 		write(t, small, frame(protocol.Fetch, 4, 1, ""))
 		expect(t, small, 1, "")
 		expectBegun("at first", atOnce)
-		time.Sleep(sysbudget.LongestTurn)
+		time.Sleep(budget.LongestTurn)
 		expectBegun("after one turn", 2*atOnce)
 		close(disk)
 		expectBegun("when the disk responds", consumers)
@@ -103,8 +103,8 @@ func TestQueuesOfFetchesAreSeparate(t *testing.T) {
 		ahead := h.send(slices.Concat(large, small))
 		expectAtOnce(t, h.dial(), large)
 		expect(t, ahead, 1, many)
-		if waited := time.Since(begin); waited != sysbudget.LongestTurn || h.usage("handlers").Full != 1 {
-			t.Errorf("the fetch has waited %v, and the usage is %+v; want one wait of %v", waited, h.usage("handlers"), sysbudget.LongestTurn)
+		if waited := time.Since(begin); waited != budget.LongestTurn || h.usage("handlers").Full != 1 {
+			t.Errorf("the fetch has waited %v, and the usage is %+v; want one wait of %v", waited, h.usage("handlers"), budget.LongestTurn)
 		}
 	})
 }

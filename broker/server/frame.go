@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/nowait"
 )
 
@@ -48,8 +49,8 @@ type frameReader struct {
 	deadline   atomic.Int64
 	largeFrame largeFrame // counts the memory and the progress of the current large frame
 
-	transfer        *transferTime // measures the time that the reads take
-	wideChunkBudget *budget       // lends the memory for a chunk that is larger than usual; nil if the connection gets none
+	transfer        *transferTime    // measures the time that the reads take
+	wideChunkBudget *budget.Weighted // lends the memory for a chunk that is larger than usual; nil if the connection gets none
 
 	// readNow reads from the socket without waiting, like nowait.Read. With TLS, it decrypts.
 	readNow func(socket uintptr, p []byte) (int, error)

@@ -114,7 +114,7 @@ func (f *frameReader) takeChunk() {
 	// and is not copied.
 	wantsWide := sizeFieldBytes+f.largestSoFar > chunkSize && sizeFieldBytes+f.largestSoFar <= wideChunkSize
 	mayHaveWide := f.raw != nil && f.wideChunkBudget != nil
-	if wantsWide && mayHaveWide && f.wideChunkBudget.tryAcquire(wideChunkSize-chunkSize) {
+	if wantsWide && mayHaveWide && f.wideChunkBudget.TryAcquire(wideChunkSize-chunkSize) {
 		size = wideChunkSize
 		f.chunkExtraBytes = wideChunkSize - chunkSize
 	}
@@ -134,7 +134,7 @@ func (f *frameReader) dropChunk() {
 		f.r = 0
 		f.w = 0
 		if f.chunkExtraBytes > 0 {
-			f.wideChunkBudget.release(f.chunkExtraBytes)
+			f.wideChunkBudget.Release(f.chunkExtraBytes)
 			f.chunkExtraBytes = 0
 		}
 	}

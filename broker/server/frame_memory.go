@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/nowait"
 )
 
@@ -30,7 +30,7 @@ const (
 // Half-read frames cannot deadlock. A frame waits only in step 3, and only for frames that have passed step 3. Those have all the
 // memory that they need.
 type frameBudgets struct {
-	early   *budget
+	early   *budget.Weighted
 	arrived *remainderBudget // for frames that are complete in their sockets
 	fast    *remainderBudget // for larger frames, if maxInSocket bytes have arrived within fastFill
 	slow    *remainderBudget // for all others
@@ -48,7 +48,7 @@ var (
 func newFrameBudgets(size int64) frameBudgets {
 	seventh := size / 7
 	b := frameBudgets{
-		early:         newBudget(size - 4*seventh),
+		early:         budget.NewWeighted(size - 4*seventh),
 		arrived:       newRemainderBudget(seventh, highMinSpeed),
 		fast:          newRemainderBudget(seventh, highMinSpeed),
 		slow:          newRemainderBudget(2*seventh, lowMinSpeed),
@@ -58,10 +58,10 @@ func newFrameBudgets(size int64) frameBudgets {
 	return b
 }
 
-func (b *frameBudgets) usage(name string) sysbudget.Usage {
-	sum := sysbudget.Usage{Name: name}
-	for _, part := range []*budget{b.early, b.arrived.budget, b.fast.budget, b.slow.budget} {
-		sum.Add(part.usage(name))
+func (b *frameBudgets) usage(name string) budget.Usage {
+	sum := budget.Usage{Name: name}
+	for _, part := range []*budget.Weighted{b.early, b.arrived.Weighted, b.fast.Weighted, b.slow.Weighted} {
+		sum.Add(part.Usage(name))
 	}
 	return sum
 }
@@ -86,11 +86,11 @@ func (l *largeFrame) endReading() {
 // release frees the frame's parts of the budgets.
 func (l *largeFrame) release() {
 	if l.early > 0 {
-		l.budgets.early.release(l.early)
+		l.budgets.early.Release(l.early)
 		l.early = 0
 	}
 	if l.remainder != nil {
-		l.remainder.release(l.remainderBytes)
+		l.remainder.Release(l.remainderBytes)
 		l.remainder = nil
 	}
 }
@@ -102,7 +102,7 @@ func (f *frameReader) charge(ctx context.Context, received, wanted, frameSize in
 	if l.budgets == nil || l.remainder != nil { // the frame is not counted, or already has all its memory
 		return wanted, nil
 	}
-	if l.budgets.early.tryAcquire(int64(wanted) - l.early) {
+	if l.budgets.early.TryAcquire(int64(wanted) - l.early) {
 		l.early = int64(wanted)
 		return wanted, nil
 	}
@@ -111,7 +111,7 @@ func (f *frameReader) charge(ctx context.Context, received, wanted, frameSize in
 		return 0, err
 	}
 	more := int64(frameSize) - l.early
-	if more > part.size {
+	if more > part.Size() {
 		// The frame needs more than the whole part, so it uses the slow part instead. If the slow part is too small as well, acquireFor
 		// takes all of it, and the frame uses more memory than is counted. Only one frame at a time can hold the whole slow part.
 		part = l.budgets.slow

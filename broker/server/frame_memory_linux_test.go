@@ -62,7 +62,7 @@ func TestFastLargeFramesPassSlowOnes(t *testing.T) {
 			t.Parallel()
 			h := start(t, network, Config{InFlightBytes: 7 * size}, Listener{}, Route{Key: protocol.Produce, Max: 8, Handle: sink})
 			frames := h.srv.clients.frames
-			frames.early.tryAcquire(frames.early.size)
+			frames.early.TryAcquire(frames.early.Size())
 			request := frame(protocol.Produce, 3, 1, strings.Repeat("x", size-100))
 			head, middle, end := request[:1000], request[1000:size*3/4], request[size*3/4:]
 			slow := []net.Conn{h.dial(), h.dial()}
@@ -74,7 +74,7 @@ func TestFastLargeFramesPassSlowOnes(t *testing.T) {
 			for _, c := range slow {
 				write(t, c, middle)
 			}
-			patiently.Until(t, "the slow frames have their memory", func() bool { return frames.slow.inUse() > size })
+			patiently.Until(t, "the slow frames have their memory", func() bool { return frames.slow.Used() > size })
 
 			frames.fastFillNanos.Store(int64(testWait)) // a busy host must not make the others slow
 			near := h.dial()
@@ -88,7 +88,7 @@ func TestFastLargeFramesPassSlowOnes(t *testing.T) {
 
 			stopped := h.dial()
 			write(t, stopped, request[:len(request)-len(end)])
-			patiently.Until(t, "the frame that stops has its memory", func() bool { return frames.fast.inUse() > 0 })
+			patiently.Until(t, "the frame that stops has its memory", func() bool { return frames.fast.Used() > 0 })
 			write(t, near, request)
 			expect(t, near, 1, "\x00\x00\x00\x00")
 			expectClosed(t, stopped)
@@ -115,7 +115,7 @@ func TestFramesThatWaitInTheSocket(t *testing.T) {
 	for _, network := range []string{"tcp", "tls"} {
 		h := start(t, network, Config{}, Listener{}, Route{Key: protocol.Produce, Max: 8, Handle: echo})
 		early := h.srv.clients.frames.early
-		early.tryAcquire(early.size)
+		early.TryAcquire(early.Size())
 		c := h.dial()
 		var bodies []string
 		for size := chunkSize; size < 3*maxInSocket; size += size / 3 {
@@ -143,8 +143,8 @@ func TestEndOfAFrameInTheSocket(t *testing.T) {
 	for _, network := range []string{"tcp", "tls"} {
 		h := start(t, network, Config{}, Listener{}, Route{Key: protocol.Produce, Max: 8, Handle: echo})
 		frames := h.srv.clients.frames
-		frames.early.tryAcquire(frames.early.size)
-		frames.slow.tryAcquire(frames.slow.size)
+		frames.early.TryAcquire(frames.early.Size())
+		frames.slow.TryAcquire(frames.slow.Size())
 		closed, open := h.dial(), h.dial()
 		half := frame(protocol.Produce, 3, 1, strings.Repeat("x", 200<<10))[:100<<10]
 		write(t, closed, half)

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -12,7 +13,7 @@ import (
 // that are not authenticated yet. They are separate so that one kind cannot take the memory of another.
 type budgets struct {
 	frames frameBudgets
-	work   *budget // for requests that are being handled
+	work   *budget.Weighted // for requests that are being handled
 
 	// These two are nil for unauthenticated connections. Responses to such connections count against the clients' budgets.
 	responses      *responseBudget // for responses without records
@@ -24,7 +25,7 @@ func newBudgets(cfg *Config) budgets {
 	limits := &fetchLimits{maxFiles: int64(cfg.FetchResponseFiles), maxBuilding: int64(cfg.FetchesAtOnce)}
 	return budgets{
 		frames:         newFrameBudgets(cfg.InFlightBytes),
-		work:           newBudget(cfg.WorkBytes),
+		work:           budget.NewWeighted(cfg.WorkBytes),
 		responses:      newResponseBudget(cfg.ResponseBytes, nil),
 		fetchResponses: newResponseBudget(cfg.FetchResponseBytes, limits),
 	}

@@ -149,7 +149,7 @@ func TestReserve(t *testing.T) {
 		expect(t, a, 3, "a")
 		expectClosed(t, b)
 		h.expectOneLine("no memory for the request")
-		if used := h.srv.clients.work.inUse(); used != 0 {
+		if used := h.srv.clients.work.Used(); used != 0 {
 			t.Errorf("%d bytes are still reserved, want none", used)
 		}
 	})

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
-	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // overflow lets other brokers connect even when clients have used up a limit on the inter-broker listener: the number of
@@ -25,7 +25,7 @@ import (
 type overflow struct {
 	srv       *Server
 	probers   proberAddresses
-	shortages sysbudget.Shortages // counts the connections that were closed because the overflow was full
+	shortages budget.Shortages // counts the connections that were closed because the overflow was full
 
 	mu              sync.Mutex
 	byRank          [ranks]list.List // the open connections that are not admitted; a list for each rank, oldest first
@@ -222,7 +222,7 @@ func (o *overflow) isBrokerAddress(host string) bool {
 	return o.probers.has(host) || o.srv.isKnownBroker(host)
 }
 
-func (o *overflow) usage(name string) sysbudget.Usage {
+func (o *overflow) usage(name string) budget.Usage {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.shortages.Usage(name, int64(o.srv.cfg.OverflowConnections), int64(o.size()))

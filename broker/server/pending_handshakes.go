@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // handshakeTimeout is how long a client may take for the TLS handshake and authentication. Clients give up
@@ -20,8 +20,8 @@ const handshakeTimeout = 30 * time.Second
 // too many wait, the one that has waited longest is closed: a client that is alive responds within
 // milliseconds.
 type pendingHandshakes struct {
-	slots     *sysbudget.Slots    // a semaphore with one slot for each of these cores; a handshake holds a slot while it computes
-	shortages sysbudget.Shortages // counts the connections that were closed because too many waited
+	slots     *budget.Slots    // a semaphore with one slot for each of these cores; a handshake holds a slot while it computes
+	shortages budget.Shortages // counts the connections that were closed because too many waited
 
 	mu      sync.Mutex
 	waiting list.List // connections that wait for their clients, the longest first
@@ -29,7 +29,7 @@ type pendingHandshakes struct {
 }
 
 func (p *pendingHandshakes) init(cfg *Config) {
-	p.slots = sysbudget.NewSlots(cfg.HandshakesAtOnce)
+	p.slots = budget.NewSlots(cfg.HandshakesAtOnce)
 	p.limit = cfg.PendingHandshakes
 }
 
@@ -57,10 +57,10 @@ func (p *pendingHandshakes) isBusy() bool {
 }
 
 // usages reports how many connections wait and how many slots are in use, with their limits.
-func (p *pendingHandshakes) usages() []sysbudget.Usage {
+func (p *pendingHandshakes) usages() []budget.Usage {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return []sysbudget.Usage{p.shortages.Usage("handshakes", int64(p.limit), int64(p.waiting.Len())), p.slots.Usage("handshake_cores")}
+	return []budget.Usage{p.shortages.Usage("handshakes", int64(p.limit), int64(p.waiting.Len())), p.slots.Usage("handshake_cores")}
 }
 
 // acquireSlot waits for a slot. The caller calls releaseSlot afterwards, unless there is an error.

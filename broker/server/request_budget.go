@@ -36,7 +36,7 @@ func (r *Request) Reserve(ctx context.Context, n int) error {
 	}
 	bounded, cancel := context.WithTimeout(ctx, maxReserveWait)
 	defer cancel()
-	got, err := r.conn.admission.budgets.work.acquire(bounded, int64(n))
+	got, err := r.conn.admission.budgets.work.Acquire(bounded, int64(n))
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = errNoMemory
 	}

@@ -3,7 +3,7 @@ package server
 import (
 	"time"
 
-	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // This file makes a request wait, before its handler builds the response, while the memory for responses is used up. A fetch also
@@ -26,7 +26,7 @@ const (
 func (l *lane) waitToBuild(c *conn) error {
 	b := l.budget
 	limit, queueLock := b.limitAndQueueFor(c)
-	var waitMetric *sysbudget.Shortages // counts the wait under its cause
+	var waitMetric *budget.Shortages // counts the wait under its cause
 	switch {
 	case l.lacksMemory(limit):
 		waitMetric = &b.shortages

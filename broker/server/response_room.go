@@ -4,7 +4,7 @@ import (
 	"math"
 	"sync/atomic"
 
-	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // A response keeps its memory and its open files for as long as its client takes to read it. A responseBudget limits both for
@@ -31,9 +31,9 @@ type fetchLimits struct {
 	maxFiles    int64 // how many files the responses may keep open, not counting the first file of each
 	maxBuilding int64 // how many responses may be built at the same time
 
-	promisedBytes                 atomic.Int64        // the sum of the room of the responses that are being built
-	building                      atomic.Int64        // the number of responses that are being built
-	fileShortages, buildShortages sysbudget.Shortages // for the metrics: how often maxFiles and maxBuilding were reached
+	promisedBytes                 atomic.Int64     // the sum of the room of the responses that are being built
+	building                      atomic.Int64     // the number of responses that are being built
+	fileShortages, buildShortages budget.Shortages // for the metrics: how often maxFiles and maxBuilding were reached
 }
 
 // ResponseRoom returns the room of the response, at most wanted. The first batch is allowed to exceed the room. Only handlers

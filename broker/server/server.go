@@ -12,7 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/internal/clienttable"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
-	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 )
 
@@ -39,8 +39,8 @@ type Server struct {
 	failureLog   *failureLog
 	waitLog      loglimit.Limit // for new connections that wait because of a limit
 
-	lastConnNumber    atomic.Uint64       // see conn.number
-	oversizedRequests sysbudget.Shortages // counts the requests above Config.MaxWorkBytes
+	lastConnNumber    atomic.Uint64    // see conn.number
+	oversizedRequests budget.Shortages // counts the requests above Config.MaxWorkBytes
 	rates             rates
 
 	mu         sync.Mutex
@@ -85,7 +85,7 @@ func New(cfg Config, routes []Route, listeners []Listener) (*Server, error) {
 		pool:            new(bufferPool),
 		clients:         newBudgets(&cfg),
 		brokers:         newBudgets(&cfg),
-		unauthenticated: budgets{frames: newFrameBudgets(cfg.LoginBytes), work: newBudget(cfg.LoginBytes)},
+		unauthenticated: budgets{frames: newFrameBudgets(cfg.LoginBytes), work: budget.NewWeighted(cfg.LoginBytes)},
 		conns:           newConnSet(cfg.Limits, own),
 		failureLog:      newFailureLog(log),
 		ended:           make(chan struct{}),

@@ -21,7 +21,8 @@ func TestSlowFrameMakesRoom(t *testing.T) {
 		body := strings.Repeat("x", 90<<10)
 		go slow.Write(frame(protocol.Metadata, 1, 1, body)[:40<<10])
 		time.Sleep(20 * time.Second)
-		if free := h.srv.clients.frames.slow.free.Load(); free != 0 {
+		part := h.srv.clients.frames.slow
+		if free := part.Size() - part.Used(); free != 0 {
 			t.Fatalf("the slow frame leaves %d bytes for frames that cannot wait in a socket, want none", free)
 		}
 		begin := time.Now()

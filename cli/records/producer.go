@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -31,7 +31,7 @@ type producer struct {
 	rules      topicRules
 	compresses bool
 
-	room    *semaphore.Weighted // limits the bytes of the records in flight
+	room    *budget.Weighted // limits the bytes of the records in flight
 	written atomic.Int64
 	lost    atomic.Int64 // the number of records that have failed
 	failed  chan error   // gets the first error
@@ -105,9 +105,12 @@ func (p *producer) writeAll(reading, writing context.Context, input <-chan input
 
 func (p *producer) write(ctx context.Context, n inputRecord) {
 	began := time.Now()
-	size := min(int64(len(n.record.Key)+len(n.record.Value)), maxBuffered) // a larger record would never get room
-	if err := p.room.Acquire(ctx, size); err != nil {
+	if ctx.Err() != nil {
 		return // the writing is aborted, and run reports the cause
+	}
+	size, err := p.room.Acquire(ctx, int64(len(n.record.Key)+len(n.record.Value)))
+	if err != nil {
+		return
 	}
 	p.cl.Produce(ctx, n.record, func(r *kgo.Record, err error) {
 		p.room.Release(size)

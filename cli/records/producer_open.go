@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
@@ -24,13 +23,14 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // openProducer connects, and asks for the limits of the topic.
 func openProducer(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f produceFlags, topic string) (*producer, error) {
 	p := &producer{
 		cmd: cmd, topic: topic, limit: defaultMaxMessage, timeout: c.Timeout, verbose: f.verbose, onWritten: f.custom.Written,
-		room: semaphore.NewWeighted(maxBuffered), failed: make(chan error, 1),
+		room: budget.NewWeighted(maxBuffered), failed: make(chan error, 1),
 	}
 	cfg, err := c.Load()
 	if err != nil {

@@ -42,7 +42,7 @@ type conn struct {
 	timeout        time.Duration
 	maxFrame       int32
 	brokerVersions map[int16]versionRange // versions that the broker supports; nil before ApiVersions; used by the link only
-	slots          chan struct{}          // limits the requests in flight: the link puts a token in, and conn.read takes it out
+	slots          chan struct{}          // limits the requests in flight; no budget.Slots, because three events end a wait
 	dead           chan struct{}
 
 	mu       sync.Mutex

@@ -5,8 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
@@ -101,10 +99,9 @@ const maxPlannedPartitions = 10_000
 // forEachByPartitions is like forEach, but the concurrent calls have at most maxPlannedPartitions partitions together.
 // partitions returns the number of partitions of topic i.
 func forEachByPartitions(n int, partitions func(i int) int, do func(i int)) {
-	room := semaphore.NewWeighted(maxPlannedPartitions)
+	room := budget.NewWeighted(maxPlannedPartitions)
 	forEach(n, func(i int) {
-		weight := int64(min(max(partitions(i), 1), maxPlannedPartitions))
-		room.Acquire(context.Background(), weight) // cannot fail: the weight is within the limit, and the context has no deadline
+		weight, _ := room.Acquire(context.Background(), int64(max(partitions(i), 1))) // it fails only when the context ends
 		defer room.Release(weight)
 		do(i)
 	})

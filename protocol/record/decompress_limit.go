@@ -7,9 +7,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
-
-	"golang.org/x/sync/semaphore"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
@@ -43,20 +40,11 @@ var (
 	// decompressors limits how many goroutines decompress at a time.
 	decompressors atomic.Pointer[budget.Slots]
 	// largePayloadMemory limits the memory of the payloads above smallPayload.
-	largePayloadMemory atomic.Pointer[payloadMemory]
-	// memoryWaits counts the waits for largePayloadMemory.
-	memoryWaits budget.Shortages
+	largePayloadMemory atomic.Pointer[budget.Weighted]
 	// There are two pools, so that payloads of medium size do not use the largest buffers.
 	mediumScratch = sync.Pool{New: func() any { return new([]byte) }}
 	largeScratch  = sync.Pool{New: func() any { return new([]byte) }}
 )
-
-// payloadMemory is the memory for open payloads.
-type payloadMemory struct {
-	limit int64
-	free  *semaphore.Weighted
-	used  atomic.Int64
-}
 
 func init() {
 	SetDecompressors(math.MaxInt32)
@@ -69,32 +57,14 @@ func SetDecompressors(n int) { decompressors.Store(budget.NewSlots(n)) }
 
 // SetDecompressedBytes sets the memory for all large payloads of this process. The default is
 // LargePayload. Payloads that are already open still count against the earlier limit.
-func SetDecompressedBytes(limit int64) {
-	largePayloadMemory.Store(&payloadMemory{limit: limit, free: semaphore.NewWeighted(limit)})
-}
+func SetDecompressedBytes(limit int64) { largePayloadMemory.Store(budget.NewWeighted(limit)) }
 
 // Budgets returns the usage of the processors and the memory for decompression. All brokers of a process share them.
 func Budgets() []budget.Usage {
-	memory := largePayloadMemory.Load()
 	return []budget.Usage{
 		decompressors.Load().Usage("decompressions"),
-		memoryWaits.Usage("decompressed_batches", memory.limit, memory.used.Load()),
+		largePayloadMemory.Load().Usage("decompressed_batches"),
 	}
-}
-
-// acquire waits for n bytes, which must be within the limit.
-func (m *payloadMemory) acquire(n int64) {
-	if !m.free.TryAcquire(n) {
-		began := time.Now()
-		_ = m.free.Acquire(context.Background(), n) // it fails only when the context ends
-		memoryWaits.CountWait(time.Since(began))
-	}
-	m.used.Add(n)
-}
-
-func (m *payloadMemory) release(n int64) {
-	m.used.Add(-n)
-	m.free.Release(n)
 }
 
 // openPayload decompresses src to at most limit bytes, and calls use with the result, which is valid until use returns. buf is the
@@ -135,9 +105,9 @@ func nextBufferSize(tooSmall int) int {
 // openWithin with a buffer from the pool.
 func openLarge(src []byte, codec Codec, size, hint int, use func(payload []byte) error) error {
 	memory := largePayloadMemory.Load()
-	share := min(int64(size), memory.limit) // a payload above memory.limit takes all the memory, and so runs alone
-	memory.acquire(share)
-	defer memory.release(share)
+	// A payload above the limit takes all the memory, and so runs alone. Acquire fails only when the context ends.
+	share, _ := memory.Acquire(context.Background(), int64(size))
+	defer memory.Release(share)
 	scratch := &mediumScratch
 	if size > mediumPayload {
 		scratch = &largeScratch

@@ -176,10 +176,10 @@ func TestMoreMemoryOpensMoreLargePayloads(t *testing.T) {
 		SetDecompressedBytes(3 * LargePayload)
 		memory, before := largePayloadMemory.Load(), Budgets()[1]
 		for range 3 {
-			memory.acquire(LargePayload)
+			memory.Acquire(t.Context(), LargePayload)
 		}
-		time.AfterFunc(time.Second, func() { memory.release(LargePayload) })
-		memory.acquire(LargePayload)
+		time.AfterFunc(time.Second, func() { memory.Release(LargePayload) })
+		memory.Acquire(t.Context(), LargePayload)
 		if got := Budgets()[1]; got.Used != 3*LargePayload || got.Full != before.Full+1 || got.Waited != before.Waited+time.Second {
 			t.Errorf("the usage is %+v after %+v, want three payloads and one wait of a second", got, before)
 		}

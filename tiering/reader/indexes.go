@@ -5,8 +5,7 @@ import (
 	"context"
 	"sync"
 
-	"golang.org/x/sync/semaphore"
-
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol/report/tierstatus"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
@@ -22,8 +21,8 @@ const entryBytes = 256
 type indexes struct {
 	store      *objects.Store
 	limit      int64
-	scratch    *semaphore.Weighted // to avoid deadlocks, a holder of scratch memory must not wait for any further memory
-	minScratch int64               // each download takes at least this much scratch memory, which limits how many run at a time
+	scratch    *budget.Weighted // to avoid deadlocks, a holder of scratch memory must not wait for any further memory
+	minScratch int64            // each download takes at least this much scratch memory, which limits how many run at a time
 
 	mu      sync.Mutex
 	entries map[indexKey]*list.Element
@@ -58,7 +57,7 @@ func newIndexes(store *objects.Store, limit int64, maxLoads int) *indexes {
 		store:      store,
 		limit:      limit,
 		minScratch: limit / int64(maxLoads),
-		scratch:    semaphore.NewWeighted(limit),
+		scratch:    budget.NewWeighted(limit),
 		entries:    map[indexKey]*list.Element{},
 	}
 }
@@ -66,8 +65,11 @@ func newIndexes(store *objects.Store, limit int64, maxLoads int) *indexes {
 // withScratch waits for n bytes of scratch memory, and holds them while it calls f. If n exceeds the limit, it takes all
 // scratch memory, so that f runs alone.
 func (x *indexes) withScratch(ctx context.Context, n int64, f func() error) error {
-	n = min(max(n, x.minScratch), x.limit)
-	if err := x.scratch.Acquire(ctx, n); err != nil {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	n, err := x.scratch.Acquire(ctx, max(n, x.minScratch))
+	if err != nil {
 		return err
 	}
 	defer x.scratch.Release(n)

@@ -11,8 +11,8 @@ import (
 // turns is a semaphore that lets downloads use only some of the processors. Go polls the network mainly when a processor has
 // nothing to run. Without this limit, a producer's request would wait until all downloads have emptied their sockets.
 //
-// A turn is one slot of the semaphore. A download takes a turn for each piece that it reads. Each turn has a pacer, which
-// counts the bytes, and sleeps now and then while producers are active. It is safe for concurrent use.
+// A turn is one slot of the semaphore. A download takes a turn for each piece that it reads. Unlike a slot of budget.Slots, each
+// turn has a pacer, which counts the bytes, and sleeps now and then while producers are active. It is safe for concurrent use.
 type turns struct {
 	free      chan *pacing.Pacer // the free turns; each has a pacer, and stays taken while its pacer pauses
 	producers *pacing.Producers  // tells whether producers have sent records lately

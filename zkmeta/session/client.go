@@ -20,7 +20,7 @@ import (
 type Client struct {
 	cfg       Config
 	dispatch  *dispatcher
-	slots     chan struct{} // one token per operation in flight
+	slots     chan struct{} // one token per operation in flight; no budget.Slots, which gives free slots even to a dead connection
 	listeners []func(Event)
 
 	watches  watches

@@ -14,8 +14,8 @@ type Counter struct {
 	used  atomic.Int64
 }
 
-// Add counts n more, even above the limit. A negative n releases usage.
-func (c *Counter) Add(n int64) { c.used.Add(n) }
+// Add counts n more, even above the limit. A negative n releases usage. It returns the new usage.
+func (c *Counter) Add(n int64) int64 { return c.used.Add(n) }
 
 // TryAdd counts n more if the sum is within the limit, and reports whether it did. It adds n first, and
 // subtracts it again if the sum is too high. In that moment, a concurrent call that would fit may be refused too.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // A large frame first takes memory step by step, as its bytes arrive. When the budget for such steps is used up, the frame waits for
@@ -21,7 +23,7 @@ type minSpeed struct {
 // remainderBudget has the memory for the rest of large frames. When a frame has waited longer than minSpeed.period for this memory, the
 // budget closes the connections that hold some of it and send more slowly than minSpeed. It is safe for concurrent use.
 type remainderBudget struct {
-	*budget
+	*budget.Weighted
 	minSpeed minSpeed
 
 	readingMu sync.Mutex
@@ -42,14 +44,14 @@ type progress struct {
 const checksPerPeriod = 4
 
 func newRemainderBudget(size int64, p minSpeed) *remainderBudget {
-	return &remainderBudget{budget: newBudget(size), minSpeed: p, reading: map[*largeFrame]*progress{}}
+	return &remainderBudget{Weighted: budget.NewWeighted(size), minSpeed: p, reading: map[*largeFrame]*progress{}}
 }
 
 // acquireFor waits for n bytes for the rest of a frame, and calls closeLate periodically meanwhile. It returns the bytes that it
 // has taken: n, or the whole budget if that is less. The caller calls endReading when the frame has arrived, and later releases
 // the bytes.
 func (b *remainderBudget) acquireFor(ctx context.Context, l *largeFrame, n int64) (int64, error) {
-	got, err := b.acquireChecking(ctx, n, b.minSpeed.period/checksPerPeriod, b.closeLate)
+	got, err := b.AcquireChecking(ctx, n, b.minSpeed.period/checksPerPeriod, b.closeLate)
 	if err != nil {
 		return 0, err
 	}
@@ -70,7 +72,7 @@ func (b *remainderBudget) endReading(l *largeFrame) {
 func (b *remainderBudget) closeLate() {
 	late := b.lateFrames()
 	slices.SortFunc(late, func(a, b progress) int { return cmp.Compare(b.held, a.held) })
-	needed := b.needed(b.minSpeed.period) // the bytes that the first waiter lacks; 0 until it has waited for a whole period
+	needed := b.Needed(b.minSpeed.period) // the bytes that the first waiter lacks; 0 until it has waited for a whole period
 	for _, p := range late {
 		if needed <= 0 {
 			return

@@ -15,7 +15,7 @@ func TestOnlyLateFramesAreClosed(t *testing.T) {
 		const part, piece = 8 << 20, 64 << 10
 		h := start(t, "pipe", Config{InFlightBytes: part / 2 * 7}, Listener{}, Route{Key: protocol.Produce, Max: 8, Handle: sink})
 		early := h.srv.clients.frames.early
-		early.tryAcquire(early.size)
+		early.TryAcquire(early.Size())
 		request := func(size int) []byte { return frame(protocol.Produce, 3, 1, strings.Repeat("x", size-100)) }
 		small, large, steady := request(1<<20), request(3<<20), request(4<<20)
 		stalledSmall, stalledLarge, punctual := h.send(small[:piece]), h.send(large[:piece]), h.send(steady[:piece])
