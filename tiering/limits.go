@@ -19,7 +19,7 @@ func (m *Manager) Budgets() []budget.Usage {
 
 // uploadQuota applies remote.log.manager.copy.max.bytes.per.second. An upload begins when the previous one would have ended
 // at that rate. For example, at 10 MB/s the upload after a segment of 1,000 MB begins 100 s later. A quota that counts bytes in
-// windows of a few seconds would forget such a segment too early.
+// windows of a few seconds would forget such a segment too early. A budget.Rate would not apply a new limit to a running wait.
 type uploadQuota struct {
 	settings func() *remoteconfig.Config
 	pauses   metrics.Histogram // how long the quota has delayed uploads, in ns

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security"
 )
@@ -66,15 +67,14 @@ func (a account) describe() string {
 	return "changes"
 }
 
-type balance struct {
-	spent   float64 // bytes that the account has not got back yet
-	at      time.Time
-	missing int // dropped lines that are not reported yet
+// credit returns the time in which an account gets its whole burst back.
+func (k kind) credit() time.Duration {
+	return time.Duration(allowances[k].burst / allowances[k].hourly * float64(time.Hour))
 }
 
-func (b *balance) refill(k kind, now time.Time) {
-	b.spent = max(b.spent-now.Sub(b.at).Hours()*allowances[k].hourly, 0)
-	b.at = now
+type balance struct {
+	rate    budget.Rate
+	missing int // dropped lines that are not reported yet
 }
 
 // budgets has the accounts. It is safe for concurrent use.
@@ -92,13 +92,13 @@ type budgets struct {
 func (bs *budgets) spend(a account, bytes int) bool {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
-	now := time.Now()
-	b := bs.balanceOf(a, now)
-	b.refill(a.kind, now)
-	if b.spent+float64(bytes) <= allowances[a.kind].burst {
-		b.spent += float64(bytes)
+	b := bs.balanceOf(a, time.Now())
+	perSecond := allowances[a.kind].hourly / time.Hour.Seconds()
+	wait := b.rate.Charge(int64(bytes), perSecond, a.kind.credit())
+	if wait <= 0 {
 		return true
 	}
+	b.rate.Charge(-int64(bytes), perSecond, a.kind.credit()) // a dropped line costs nothing
 	b.missing++
 	if bs.reporter == nil && !bs.isClosed {
 		bs.reporter = time.AfterFunc(reportAfter, bs.reportMissing)
@@ -120,7 +120,7 @@ func (bs *budgets) balanceOf(a account, now time.Time) *balance {
 		bs.balances = map[account]*balance{}
 	}
 	if bs.balances[a] == nil {
-		bs.balances[a] = &balance{at: now}
+		bs.balances[a] = new(balance)
 	}
 	return bs.balances[a]
 }
@@ -128,8 +128,7 @@ func (bs *budgets) balanceOf(a account, now time.Time) *balance {
 func (bs *budgets) sweep(now time.Time) {
 	bs.sweptAt = now
 	maps.DeleteFunc(bs.balances, func(a account, b *balance) bool {
-		b.refill(a.kind, now)
-		return b.spent == 0 && b.missing == 0
+		return b.rate.Idle(a.kind.credit()) && b.missing == 0
 	})
 }
 

@@ -4,6 +4,7 @@ import "time"
 
 // Bucket is a token bucket. It limits changes that come in bursts, such as the creation of topics. A change takes one token for each
 // partition, and may take more than there are. The client is then refused or throttled until the balance is no longer negative.
+// Unlike a budget.Rate, it counts a debt in tokens, so a new quota also changes how soon the debt is paid.
 //
 // In all methods, limit is the quota in tokens per second, and now is the time in milliseconds. w is the time over which quotas are
 // measured, w.Samples periods of w.Size each. The bucket holds at most the tokens of that time.

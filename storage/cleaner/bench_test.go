@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
@@ -66,7 +67,7 @@ func benchmark(b *testing.B, codec record.Codec) {
 		}
 		b.SetBytes(written)
 		b.StartTimer()
-		stats, err := newPass(c, limits, &throttle{}, time.Now()).run(context.Background(), nil)
+		stats, err := newPass(c, limits, new(budget.Rate), time.Now()).run(context.Background(), nil)
 		b.StopTimer()
 		if err != nil || stats.RecordsRetained == 0 || stats.RecordsRetained > records/5 {
 			b.Fatalf("compaction returned %+v, error %v; want 1 to %d records left", stats, err, records/5)

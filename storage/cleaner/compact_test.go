@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
@@ -679,19 +680,19 @@ func TestNothingIsCompactedUnlessEnabled(t *testing.T) {
 
 func TestThrottle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var th throttle
+		var rate budget.Rate
 		begun := time.Now()
 		for range 100 {
-			th.account(t.Context(), 1000, 10_000)
+			throttle(t.Context(), &rate, 1000, 10_000)
 		}
 		if took := time.Since(begun); took < 9*time.Second || took > 11*time.Second {
 			t.Errorf("100,000 bytes at 10,000 per second took %v, want about 10s", took)
 		}
 		begun = time.Now()
-		th.account(t.Context(), 1<<30, math.MaxFloat64)
+		throttle(t.Context(), &rate, 1<<30, math.MaxFloat64)
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		th.account(ctx, 1<<30, 1)
+		throttle(ctx, &rate, 1<<30, 1)
 		if took := time.Since(begun); took > time.Second {
 			t.Errorf("the throttle waited %v without a limit", took)
 		}

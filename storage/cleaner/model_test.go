@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
@@ -271,7 +272,7 @@ func (w *world) compact() error {
 		return nil
 	}
 	w.passes = append(w.passes, passAt{w.end(), w.clock})
-	stats, err := newPass(c, w.limits, &throttle{}, time.UnixMilli(w.clock)).run(context.Background(), nil)
+	stats, err := newPass(c, w.limits, new(budget.Rate), time.UnixMilli(w.clock)).run(context.Background(), nil)
 	w.note("compact %d to %d: now to %d, %d of %d records left, %v", c.firstDirty, c.limit, stats.To, stats.RecordsRetained, stats.RecordsRead, err)
 	if err != nil {
 		return err

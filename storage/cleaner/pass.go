@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/yield"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
@@ -33,11 +34,11 @@ const minChunk = 4096
 // record whose key has a newer record. The new segments replace the old ones.
 type pass struct {
 	candidate
-	cfg      *config.Topic
-	limits   config.Cleaner
-	throttle *throttle
-	work     yield.Work
-	now      time.Time
+	cfg    *config.Topic
+	limits config.Cleaner
+	rate   *budget.Rate
+	work   yield.Work
+	now    time.Time
 
 	// keys has the newest offset of each key. It covers the dirty part up to the offset keys.last, which keys.extendTo raises.
 	keys        *keyMap
@@ -68,8 +69,8 @@ func (s Stats) attrs() []any {
 	}
 }
 
-func newPass(c candidate, limits config.Cleaner, t *throttle, now time.Time) *pass {
-	return &pass{candidate: c, cfg: c.log.Config(), limits: limits, throttle: t, now: now}
+func newPass(c candidate, limits config.Cleaner, rate *budget.Rate, now time.Time) *pass {
+	return &pass{candidate: c, cfg: c.log.Config(), limits: limits, rate: rate, now: now}
 }
 
 // run compacts the log. The optional callback beforeReplace is called once the log is durable, and before any segment is replaced.
@@ -163,7 +164,7 @@ func (p *pass) account(ctx context.Context, bytes int) error {
 	p.work.Yield()
 	p.unthrottled += bytes
 	if p.unthrottled >= p.chunkBytes() {
-		p.throttle.account(ctx, p.unthrottled, p.limits.BytesPerSecond)
+		throttle(ctx, p.rate, p.unthrottled, p.limits.BytesPerSecond)
 		p.unthrottled = 0
 		if !p.log.Config().Compact {
 			return errPolicyChanged

@@ -18,7 +18,7 @@ func TestGapTakesNoRoomInTheKeyMap(t *testing.T) {
 	if !found {
 		t.Fatal("the log needs no compaction")
 	}
-	p := newPass(next, settings()(), &c.compactor.throttle, time.Now())
+	p := newPass(next, settings()(), &c.compactor.rate, time.Now())
 	if _, err := p.run(t.Context(), nil); err != nil {
 		t.Fatal(err)
 	}

@@ -84,7 +84,7 @@ func (c *Cleaner) CompactNext(ctx context.Context) bool {
 
 // compact compacts a log that choose has marked as busy, and clears that mark. It reports whether it has succeeded.
 func (c *Cleaner) compact(ctx context.Context, next candidate, limits config.Cleaner) bool {
-	stats, err := newPass(next, limits, &c.compactor.throttle, time.Now()).run(ctx, c.cfg.BeforeReplace)
+	stats, err := newPass(next, limits, &c.compactor.rate, time.Now()).run(ctx, c.cfg.BeforeReplace)
 	if stats.KeysFull {
 		c.compactor.fullKeys.CountRefusal()
 	}

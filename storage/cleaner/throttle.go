@@ -2,42 +2,26 @@ package cleaner
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
-// throttle limits the I/O rate of all compactions together
-// (log.cleaner.io.max.bytes.per.second).
-type throttle struct {
-	mu   sync.Mutex
-	next time.Time // when the rate allows more bytes
-}
-
-// minWait is the shortest wait. A shorter one is skipped. Its time stays in next, and so adds to a later wait.
+// minWait is the shortest wait. A shorter one is skipped. Its time stays in the rate, and so adds to a later wait.
 const minWait = 10 * time.Millisecond
 
-// account counts bytes that were read or written, and waits until the rate allows them or ctx
-// ends. rate is in bytes per second, and 0 or less means no limit.
-func (t *throttle) account(ctx context.Context, bytes int, rate float64) {
-	if rate <= 0 || bytes == 0 {
-		return
-	}
-	seconds := float64(bytes) / rate
-	if seconds < 1e-9 { // less than a time.Duration can express; the rate is practically unlimited
+// throttle counts bytes that were read or written, and waits until the rate allows them or ctx ends. All compactions share the
+// rate. perSecond is log.cleaner.io.max.bytes.per.second, and 0 or less means no limit.
+func throttle(ctx context.Context, rate *budget.Rate, bytes int, perSecond float64) {
+	// A time.Duration cannot express less than a nanosecond. Such a rate is practically unlimited.
+	if perSecond <= 0 || float64(bytes)/perSecond < 1e-9 {
 		return
 	}
 	const maxSeconds = 3600 // keeps a tiny rate from overflowing the duration
-	cost := time.Duration(min(seconds, maxSeconds) * float64(time.Second))
-	now := time.Now()
-	t.mu.Lock()
-	if t.next.Before(now) {
-		t.next = now // idle time earns no credit
-	}
-	t.next = t.next.Add(cost)
-	wait := t.next.Sub(now)
-	t.mu.Unlock()
+	perSecond = max(perSecond, float64(bytes)/maxSeconds)
+	const noCredit = 0
+	wait := rate.Charge(int64(bytes), perSecond, noCredit)
 	if wait >= minWait {
 		async.Sleep(ctx, wait)
 	}

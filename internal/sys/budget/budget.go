@@ -2,6 +2,9 @@
 //
 // A budget is a limit on such a resource, such as the memory for requests. A shortage means that work has waited or was
 // refused, because a budget was full.
+//
+// [Slots] limits how many goroutines do something at a time. [Weighted] makes callers wait for bytes, and [Memory] refuses those
+// that do not fit. [Rate] limits bytes per second.
 package budget
 
 import "sync/atomic"

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
@@ -237,11 +238,11 @@ func TestPutBesideDelete(t *testing.T) {
 	})
 }
 
-func TestUploadsShareTheLimiter(t *testing.T) {
+func TestUploadsShareTheRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, env := simulate(t, buckettest.New())
 		store.S3.CallTimeout = time.Second
-		ctx, begin := WithLimiter(t.Context(), NewLimiter(1000)), time.Now()
+		ctx, begin := WithRate(t.Context(), new(budget.Rate), 1000), time.Now()
 		var wg sync.WaitGroup
 		for _, b := range []Bucket{open(t, store, env), open(t, testFolder, Env{FS: vfstest.NewMem()})} {
 			wg.Go(func() {

@@ -80,14 +80,14 @@ func (f *folder) syncParents(key string) error {
 	return nil
 }
 
-// limitedWriter waits before each write until the rate limiter in the context allows the bytes.
+// limitedWriter waits before each write until the rate in the context allows the bytes.
 type limitedWriter struct {
 	ctx context.Context
 	to  io.Writer
 }
 
 func (w limitedWriter) Write(p []byte) (int, error) {
-	if err := waitForLimiter(w.ctx, int64(len(p))); err != nil {
+	if err := waitForRate(w.ctx, int64(len(p))); err != nil {
 		return 0, err
 	}
 	return w.to.Write(p)

@@ -30,7 +30,7 @@ func (b *s3) sendChecked(
 	ctx context.Context, part *io.SectionReader, send func(context.Context, io.Reader, digest) (string, error),
 ) error {
 	for attempt := 1; ; attempt++ {
-		if err := waitForLimiter(ctx, part.Size()); err != nil {
+		if err := waitForRate(ctx, part.Size()); err != nil {
 			return err
 		}
 		sums, err := b.checksums.digest(ctx, part)

@@ -18,6 +18,7 @@ import (
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/report/tierstatus"
 	"github.com/gracchus-mq/gracchus/storage/remote"
@@ -53,7 +54,7 @@ type Store struct {
 	bucket   bucket.Bucket
 	settings remoteconfig.Objects
 	keyPairs keyPairs
-	limiter  *bucket.Limiter
+	uploads  budget.Rate
 	zstd     zstdPool
 }
 
@@ -75,7 +76,7 @@ func New(b bucket.Bucket, settings remoteconfig.Objects, fsys vfs.FS) (*Store, e
 	if err != nil {
 		return nil, err
 	}
-	return &Store{bucket: b, settings: settings, keyPairs: pairs, limiter: bucket.NewLimiter(settings.UploadBytesPerSecond)}, nil
+	return &Store{bucket: b, settings: settings, keyPairs: pairs}, nil
 }
 
 // Bucket returns the bucket.

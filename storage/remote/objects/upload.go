@@ -34,7 +34,7 @@ func (s *Store) Upload(ctx context.Context, segment *remote.Segment, files Files
 	if err != nil {
 		return nil, err
 	}
-	ctx = bucket.WithLimiter(ctx, s.limiter)
+	ctx = bucket.WithRate(ctx, &s.uploads, s.settings.UploadBytesPerSecond)
 	stem := s.settings.KeyPrefix + segmentPath(segment) + "."
 	chunks, err := s.putLog(ctx, stem+LogSuffix, files.Log, key)
 	if err != nil {
