@@ -60,14 +60,14 @@ type Reader struct {
 
 // New returns a Reader. It needs no start.
 func New(cfg Config) *Reader {
-	budget := max(cfg.Limits.MemoryBytes, minMemoryBytes)
+	memoryBytes := max(cfg.Limits.MemoryBytes, minMemoryBytes)
 	// An eighth of the memory caches manifests and indexes, another eighth is for downloading them, and the rest is for runs.
-	indexBytes := budget / 8
-	runBytes := budget - 2*indexBytes
+	indexBytes := memoryBytes / 8
+	runBytes := memoryBytes - 2*indexBytes
 	noWait, cancel := context.WithCancel(context.Background())
 	cancel()
 	r := &Reader{
-		budget:        budget,
+		budget:        memoryBytes,
 		catalog:       cfg.Catalog,
 		settings:      cfg.Settings,
 		noWait:        noWait,
@@ -85,7 +85,7 @@ func New(cfg Config) *Reader {
 		turns:        newTurns(cfg.Limits.Processors, cfg.Producers),
 		workingBytes: min(runBytes, maxWorkingBytes),
 		maxLoads:     cfg.Limits.Downloads,
-		maxRuns:      max(int(budget/budgetPerRun), minRuns),
+		maxRuns:      max(int(memoryBytes/budgetPerRun), minRuns),
 		partitions:   map[remote.Partition]*partition{},
 		memory:       memory{limit: runBytes},
 		throttle:     throttle{settings: cfg.Settings},

@@ -27,7 +27,8 @@ const (
 // ErrTooManyFailures means that the password was not checked.
 var ErrTooManyFailures = errors.New("too many failed authentications")
 
-// Limit counts failed authentications. The zero value is ready. It is safe for concurrent use.
+// Limit counts failed authentications. It is no budget.Rate, because only the end of an attempt shows whether it counts.
+// The zero value is ready, and safe for concurrent use.
 type Limit struct {
 	mu        sync.Mutex
 	began     time.Time // when the current window began

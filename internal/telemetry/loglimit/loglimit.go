@@ -15,8 +15,8 @@ const (
 	Window = 10 * time.Second
 )
 
-// Limit decides which lines of one kind are logged. The zero value is ready for use. It is safe for
-// concurrent use.
+// Limit decides which lines of one kind are logged. Unlike a budget.Rate, it gives the whole allowance back at once, when a
+// Window ends. The zero value is ready, and safe for concurrent use.
 type Limit struct {
 	Max int // lines in each Window; 0 means Lines
 
