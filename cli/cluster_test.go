@@ -67,7 +67,7 @@ func TestMovesAndTheirRefusals(t *testing.T) {
 		}
 		const list = "leader.replication.throttled.replicas"
 		succeed("config", "alter", "topic", "orders", "--add-config", list+"=1:1")
-		if err := cl.Throttle(t.Context(), many, 1e6); err != nil {
+		if err := moves.NewMover(cl).Throttle.Set(t.Context(), many, 1e6); err != nil {
 			t.Fatal(err)
 		}
 		configOf := func() map[string]string {
@@ -99,8 +99,8 @@ func TestMovesAndTheirRefusals(t *testing.T) {
 			t.Fatal(err)
 		}
 		toUnknownBroker := plan.Move{ID: state.Partitions[0].ID, From: state.Partitions[0].Replicas, To: []int32{1, 9}}
-		_, err = cl.Start(t.Context(), plan.Plan{Moves: []plan.Move{toUnknownBroker}}, 1e6)
-		if left, _ := cl.Throttled(t.Context()); err == nil || !strings.Contains(err.Error(), "not alive") || len(left) > 0 {
+		_, err = moves.NewMover(cl).Start(t.Context(), plan.Plan{Moves: []plan.Move{toUnknownBroker}}, 1e6)
+		if left, _ := moves.NewMover(cl).Throttle.Brokers(t.Context()); err == nil || !strings.Contains(err.Error(), "not alive") || len(left) > 0 {
 			t.Errorf("a move to broker 9: %v, and the brokers %v are throttled", err, left)
 		}
 	})
@@ -163,7 +163,7 @@ func TestOnlyOneOfTwoPlansBegins(t *testing.T) {
 		var starting sync.WaitGroup
 		var errs [2]error
 		for i := range int32(2) {
-			starting.Go(func() { _, errs[i] = cl.Start(t.Context(), ballastMove(1, 2+i), 1000) })
+			starting.Go(func() { _, errs[i] = moves.NewMover(cl).Start(t.Context(), ballastMove(1, 2+i), 1000) })
 		}
 		starting.Wait()
 		winner := slices.Index(errs[:], nil)
@@ -171,14 +171,14 @@ func TestOnlyOneOfTwoPlansBegins(t *testing.T) {
 			t.Fatalf("two plans at once: %v", errs)
 		}
 		// A command whose own moves have ended leaves the throttle to this plan.
-		if _, taken, err := cl.UnthrottleIfIdle(t.Context()); err != nil || !taken {
+		if _, taken, err := moves.NewMover(cl).Throttle.RemoveIfIdle(t.Context()); err != nil || !taken {
 			t.Errorf("the throttle was removed during a move: %v", err)
 		}
 		if got := decode[cluster.ListedMoves](t, "cluster", "moves", "--json"); len(got.Moves) != 1 || got.Moves[0].To[0] != int32(2+winner) || len(got.ThrottledBrokers) != 2 {
 			t.Errorf("the plan for broker %d has won, but: %+v", 2+winner, got)
 		}
 		decode[cluster.EndedMoves](t, "cluster", "resume", "--throttle", "100MB", "--json")
-		if _, err := cl.Start(t.Context(), ballastMove(1, int32(3-winner)), 1000); err == nil || !strings.Contains(err.Error(), "since the plan was made") {
+		if _, err := moves.NewMover(cl).Start(t.Context(), ballastMove(1, int32(3-winner)), 1000); err == nil || !strings.Contains(err.Error(), "since the plan was made") {
 			t.Errorf("a plan from before the move: %v", err)
 		}
 
@@ -208,7 +208,7 @@ func TestOnlyOneOfTwoPlansBegins(t *testing.T) {
 func TestTargetThatDiesDuringAMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, cl := slowMoves(t)
-		if _, err := cl.Start(t.Context(), ballastMove(1, 3), 1000); err != nil {
+		if _, err := moves.NewMover(cl).Start(t.Context(), ballastMove(1, 3), 1000); err != nil {
 			t.Fatal(err)
 		}
 		c.StopBroker(3)

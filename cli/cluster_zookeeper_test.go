@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/moves"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -160,11 +161,11 @@ func TestDoctorFindsLeftThrottles(t *testing.T) {
 				t.Errorf("%s: %+v", when, got)
 			}
 		}
-		if _, err := cl.Start(t.Context(), ballastMove(1, 2), 1000); err != nil {
+		if _, err := moves.NewMover(cl).Start(t.Context(), ballastMove(1, 2), 1000); err != nil {
 			t.Fatal(err)
 		}
 		isQuiet("during a move")
-		if err := cl.ChangeRate(t.Context(), 1e9); err != nil {
+		if err := moves.NewMover(cl).Throttle.ChangeRate(t.Context(), 1e9); err != nil {
 			t.Fatal(err)
 		}
 		awaitOutput(t, `"left-throttle"`, "doctor", "--json")

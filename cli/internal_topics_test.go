@@ -380,7 +380,7 @@ func TestInterruptedGrowthEndsAsPlanned(t *testing.T) {
 		"another tool cancels": {func(c *growingCluster) {
 			c.says("", replicateInternalTopics+" --no-wait"+slowly)
 			c.awaitEmptyTopicsMoved()
-			if _, _, err := (moves.Cluster{Client: c.client, Timeout: time.Minute}).Cancel(c.t.Context(), false); err != nil {
+			if _, _, err := moves.NewMover(moves.Cluster{Client: c.client, Timeout: time.Minute}).Cancel(c.t.Context(), false); err != nil {
 				c.t.Fatal(err)
 			}
 			c.says(dropped, resume)

@@ -116,7 +116,7 @@ func planMinISR(
 			return nil, err
 		}
 		current := found[topic]
-		isLowered, err := cl.HasLoweredMinISR(ctx, topic)
+		isLowered, err := moves.NewMover(cl).MinISR.HasLowered(ctx, topic)
 		if err != nil {
 			return nil, err
 		}

@@ -33,7 +33,7 @@ func movesCommand(c *connect.Flags) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				throttled, err := cl.Throttled(ctx)
+				throttled, err := moves.NewMover(cl).Throttle.Brokers(ctx)
 				if err != nil {
 					return err
 				}
@@ -96,13 +96,14 @@ any machine. --throttle changes the speed.`,
 				return err
 			}
 			return withMoves(cmd, c, func(ctx context.Context, cl moves.Cluster) error {
+				mover := moves.NewMover(cl)
 				// Take over the moves of an earlier command. Those that have ended meanwhile may still need an election.
-				running, throttledPartitions, err := cl.Adopt(ctx)
+				running, throttledPartitions, err := mover.Adopt(ctx)
 				if err != nil {
 					return err
 				}
 				if changesRate {
-					if err := cl.ChangeRate(ctx, rate); err != nil {
+					if err := mover.Throttle.ChangeRate(ctx, rate); err != nil {
 						return err
 					}
 				}
@@ -139,7 +140,8 @@ On a terminal the command asks first.`,
 				return err
 			}
 			return withMoves(cmd, c, func(ctx context.Context, cl moves.Cluster) error {
-				cancelled, kept, err := cl.Cancel(ctx, force)
+				mover := moves.NewMover(cl)
+				cancelled, kept, err := mover.Cancel(ctx, force)
 				if err != nil {
 					return err
 				}
@@ -152,11 +154,11 @@ On a terminal the command asks first.`,
 				if err := cl.BreakLocks(ctx); err != nil {
 					return err
 				}
-				stillThrottled, err := restoreSettings(ctx, cmd, cl)
+				stillThrottled, err := restoreSettings(ctx, cmd, mover)
 				if err != nil {
 					return err
 				}
-				if err := cl.DropRaises(ctx, func(topic string) { warnOfDroppedRaise(cmd.ErrOrStderr(), topic) }); err != nil {
+				if err := mover.MinISR.DropRaises(ctx, func(topic string) { warnOfDroppedRaise(cmd.ErrOrStderr(), topic) }); err != nil {
 					return fmt.Errorf("no move runs, but a planned change of min.insync.replicas may be left: run the command again: %w", err)
 				}
 				if cmdline.WantsJSON(cmd) {

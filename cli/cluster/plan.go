@@ -189,7 +189,8 @@ func (f *PlanFlags) carryOut(ctx context.Context, cmd *cobra.Command, cl moves.C
 	}
 	progressCtx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
 	defer erase()
-	unsaved, err := cl.Start(progressCtx, result.Plan, result.Throttle)
+	mover := moves.NewMover(cl)
+	unsaved, err := mover.Start(progressCtx, result.Plan, result.Throttle)
 	if err != nil {
 		return explainEarlyInterruption(ctx, err)
 	}
@@ -215,7 +216,7 @@ func (f *PlanFlags) carryOut(ctx context.Context, cmd *cobra.Command, cl moves.C
 		return err
 	}
 	for _, change := range unsaved {
-		if err := cl.Raise(ctx, change, raisePrinter(cmd.ErrOrStderr())); err != nil {
+		if err := mover.MinISR.Raise(ctx, change, raisePrinter(cmd.ErrOrStderr())); err != nil {
 			return fmt.Errorf("%w; when that is mended, %s", err, replicateAgain)
 		}
 	}

@@ -33,7 +33,8 @@ func finishMoves(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, begu
 		}
 		return nil, err
 	}
-	stillThrottled, err := restoreSettings(ctx, cmd, cl)
+	mover := moves.NewMover(cl)
+	stillThrottled, err := restoreSettings(ctx, cmd, mover)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +50,7 @@ func finishMoves(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, begu
 	if len(begun) > 0 || len(ended) > 0 {
 		fmt.Fprintln(cmd.ErrOrStderr(), "All moves have ended.")
 	}
-	if err := cl.FinishRaises(ctx, raisePrinter(cmd.ErrOrStderr())); err != nil {
+	if err := mover.MinISR.FinishRaises(ctx, raisePrinter(cmd.ErrOrStderr())); err != nil {
 		return nil, fmt.Errorf("%w; when that is mended, run gracchus cluster resume", err)
 	}
 	return stillThrottled, nil
@@ -57,11 +58,11 @@ func finishMoves(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, begu
 
 // restoreSettings restores a lowered min.insync.replicas and removes the throttle, unless somebody has begun other moves meanwhile.
 // It returns the brokers that keep the throttle because they do not run.
-func restoreSettings(ctx context.Context, cmd *cobra.Command, cl moves.Cluster) ([]int32, error) {
-	if err := cl.RestoreMinISR(ctx); err != nil {
+func restoreSettings(ctx context.Context, cmd *cobra.Command, mover moves.Mover) ([]int32, error) {
+	if err := mover.MinISR.Restore(ctx); err != nil {
 		return nil, fmt.Errorf("no move runs, but a throttle or a lowered min.insync.replicas may be left: run gracchus cluster resume: %w", err)
 	}
-	stillThrottled, otherMovesRun, err := cl.UnthrottleIfIdle(ctx)
+	stillThrottled, otherMovesRun, err := mover.Throttle.RemoveIfIdle(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("no move runs, but a throttle may be left, which gracchus cluster resume removes: %w", err)
 	}

@@ -11,19 +11,19 @@ import (
 
 // Cancel cancels the running moves, so that their partitions return to the old replicas. Unless force is set, it keeps a move
 // whose partition needs the new replicas to reach its minimum ISR.
-func (c Cluster) Cancel(ctx context.Context, force bool) (cancelled, kept []plan.Move, err error) {
-	running, err := c.RunningMoves(ctx)
+func (v Mover) Cancel(ctx context.Context, force bool) (cancelled, kept []plan.Move, err error) {
+	running, err := v.Cluster.RunningMoves(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	if len(running) == 0 {
 		return nil, nil, nil
 	}
-	s, err := c.metadata(ctx, c.Client)
+	s, err := v.Cluster.metadata(ctx, v.Cluster.Client)
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := c.ReadMinISR(ctx, s, topicsOf(running)); err != nil {
+	if err := v.Cluster.ReadMinISR(ctx, s, topicsOf(running)); err != nil {
 		return nil, nil, err
 	}
 	for _, m := range running {
@@ -33,13 +33,13 @@ func (c Cluster) Cancel(ctx context.Context, force bool) (cancelled, kept []plan
 			cancelled = append(cancelled, m)
 		}
 	}
-	if err := c.sendCancellations(ctx, cancelled); err != nil {
+	if err := v.sendCancellations(ctx, cancelled); err != nil {
 		return nil, nil, err
 	}
-	if err := c.awaitOnlyRunning(ctx, kept); err != nil {
+	if err := v.awaitOnlyRunning(ctx, kept); err != nil {
 		return nil, nil, err
 	}
-	c.awaitOldReplicas(ctx, cancelled)
+	v.awaitOldReplicas(ctx, cancelled)
 	return cancelled, kept, nil
 }
 
@@ -52,9 +52,9 @@ func needsNewReplicas(p plan.Partition, m plan.Move) bool {
 }
 
 // sendCancellations cancels moves. If the controller refuses to cancel one, it goes on with the others, and returns the first refusal.
-func (c Cluster) sendCancellations(ctx context.Context, moves []plan.Move) (refusal error) {
+func (v Mover) sendCancellations(ctx context.Context, moves []plan.Move) (refusal error) {
 	for some := range progress.Chunks(ctx, "cancelling moves", moves, movesPerRequest) {
-		err := c.assignAtOnce(ctx, cancellations(some))
+		err := v.assignAtOnce(ctx, cancellations(some))
 		if err != nil && !refused(err) {
 			return err
 		}
@@ -75,9 +75,9 @@ func cancellations(moves []plan.Move) []plan.Move {
 }
 
 // awaitOnlyRunning waits until only the kept moves run.
-func (c Cluster) awaitOnlyRunning(ctx context.Context, kept []plan.Move) error {
-	return c.retry(ctx, func() error {
-		running, err := c.RunningMoves(ctx)
+func (v Mover) awaitOnlyRunning(ctx context.Context, kept []plan.Move) error {
+	return v.Cluster.retry(ctx, func() error {
+		running, err := v.Cluster.RunningMoves(ctx)
 		if err != nil {
 			return err
 		}
@@ -90,11 +90,11 @@ func (c Cluster) awaitOnlyRunning(ctx context.Context, kept []plan.Move) error {
 }
 
 // awaitOldReplicas waits until all brokers show the old replicas, so that the next plan starts from them.
-func (c Cluster) awaitOldReplicas(ctx context.Context, cancelled []plan.Move) {
+func (v Mover) awaitOldReplicas(ctx context.Context, cancelled []plan.Move) {
 	back := make([]plan.Move, len(cancelled))
 	for i, m := range cancelled {
 		back[i].ID = m.ID
 		back[i].To = m.From
 	}
-	_ = c.Confirm(ctx, back) // no error, because a move may have ended before it was cancelled
+	_ = v.Cluster.Confirm(ctx, back) // no error, because a move may have ended before it was cancelled
 }

@@ -30,7 +30,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// Cluster sends the requests that moves need.
+// Cluster sends the requests that moves need, and waits until the brokers show their effect.
 type Cluster struct {
 	Client *kgo.Client
 	// Timeout is how long a step waits for brokers. A whole move may take much longer.

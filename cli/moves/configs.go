@@ -2,6 +2,7 @@ package moves
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -116,6 +117,35 @@ func (c Cluster) alter(ctx context.Context, kind kmsg.ConfigResourceType, change
 		}
 	}
 	return nil
+}
+
+var errNotApplied = errors.New("the brokers have not applied a change of their configuration in time")
+
+// setSharedProperties gives properties of all brokers a value, or deletes them if value is "". It waits until all brokers show that.
+func (c Cluster) setSharedProperties(ctx context.Context, names []string, value string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	change := edits{}
+	for _, name := range names {
+		change[name] = value
+	}
+	if err := c.alter(ctx, brokerConfig, map[string]edits{allBrokers: change}); err != nil {
+		return err
+	}
+	return c.awaitBrokers(ctx, func(id int32) error {
+		found, err := c.describe(ctx, c.broker(id), brokerConfig, []string{allBrokers})
+		if err != nil {
+			return err
+		}
+		shouldExist := value != ""
+		for _, name := range names {
+			if _, exists := found[allBrokers][name]; exists != shouldExist {
+				return errNotApplied
+			}
+		}
+		return nil
+	})
 }
 
 func resourceName(kind kmsg.ConfigResourceType, name string) string {

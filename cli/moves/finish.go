@@ -14,15 +14,15 @@ import (
 //
 // running has the moves in progress. throttled has the partitions that the throttle's settings name, even if their moves have ended.
 // The controller no longer lists such partitions, but they may still need the election of their preferred leader.
-func (c Cluster) Adopt(ctx context.Context) (running []plan.Move, throttled []plan.ID, err error) {
-	if running, err = c.RunningMoves(ctx); err != nil {
+func (v Mover) Adopt(ctx context.Context) (running []plan.Move, throttled []plan.ID, err error) {
+	if running, err = v.Cluster.RunningMoves(ctx); err != nil {
 		return nil, nil, err
 	}
-	s, err := c.metadata(ctx, c.Client)
+	s, err := v.Cluster.metadata(ctx, v.Cluster.Client)
 	if err != nil {
 		return nil, nil, err
 	}
-	throttled, err = c.throttledPartitions(ctx, s)
+	throttled, err = v.Throttle.partitions(ctx, s)
 	return running, throttled, err
 }
 

@@ -18,12 +18,13 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file keeps the internal topics writable while they get replicas.
+// MinISRKeeper keeps the internal topics writable while they get replicas, and raises their min.insync.replicas afterwards.
 //
 // A partition with fewer replicas than min.insync.replicas takes writes if all of them are in sync. But a new replica counts from
 // the start of its move, so the partition would refuse writes until that replica has caught up. That would stop groups and
 // transactions. So the topic gets its present number of replicas as min.insync.replicas for the time of the move, which is what the
 // brokers require anyway.
+type MinISRKeeper struct{ cluster Cluster }
 
 const minISRName = internaltopic.MinInSyncSetting
 
@@ -49,9 +50,9 @@ func (n minISRNote) name() string {
 	return strings.Join([]string{n.kind, n.topic, n.during, n.after}, "/")
 }
 
-// readMinISRNotes returns the notes of one kind, sorted. A user who may not read them gets none, and cannot have written one either.
-func (c Cluster) readMinISRNotes(ctx context.Context, kind string) (all []minISRNote, err error) {
-	found, err := c.describe(ctx, c.Client, brokerConfig, []string{allBrokers})
+// readNotes returns the notes of one kind, sorted. A user who may not read them gets none, and cannot have written one either.
+func (k MinISRKeeper) readNotes(ctx context.Context, kind string) (all []minISRNote, err error) {
+	found, err := k.cluster.describe(ctx, k.cluster.Client, brokerConfig, []string{allBrokers})
 	if admin.IsDenial(err) {
 		return nil, nil
 	}
@@ -63,16 +64,16 @@ func (c Cluster) readMinISRNotes(ctx context.Context, kind string) (all []minISR
 	return all, err
 }
 
-// settleMinISRNotes calls settle for each note of one kind whose topic is not moving, and then deletes the note. It repeats that
+// settleNotes calls settle for each note of one kind whose topic is not moving, and then deletes the note. It repeats that
 // after an error. The caller must have the lock.
-func (c Cluster) settleMinISRNotes(ctx context.Context, kind string, settle func(minISRNote) error) error {
-	return c.retry(ctx, func() error {
-		saved, err := c.readMinISRNotes(ctx, kind)
+func (k MinISRKeeper) settleNotes(ctx context.Context, kind string, settle func(minISRNote) error) error {
+	return k.cluster.retry(ctx, func() error {
+		saved, err := k.readNotes(ctx, kind)
 		if err != nil {
 			return err
 		}
 		for _, n := range saved {
-			running, err := c.RunningMoves(ctx)
+			running, err := k.cluster.RunningMoves(ctx)
 			if err != nil {
 				return err
 			}
@@ -82,7 +83,7 @@ func (c Cluster) settleMinISRNotes(ctx context.Context, kind string, settle func
 			if err := settle(n); err != nil {
 				return err
 			}
-			if err := c.setSharedProperties(ctx, []string{n.name()}, ""); err != nil {
+			if err := k.cluster.setSharedProperties(ctx, []string{n.name()}, ""); err != nil {
 				return err
 			}
 		}
@@ -90,22 +91,22 @@ func (c Cluster) settleMinISRNotes(ctx context.Context, kind string, settle func
 	})
 }
 
-// lockAndSettleMinISRNotes is settleMinISRNotes for a caller without the lock. It takes the lock only if there are such notes.
-func (c Cluster) lockAndSettleMinISRNotes(ctx context.Context, kind string, settle func(minISRNote) error) error {
+// lockAndSettleNotes is settleNotes for a caller without the lock. It takes the lock only if there are such notes.
+func (k MinISRKeeper) lockAndSettleNotes(ctx context.Context, kind string, settle func(minISRNote) error) error {
 	var saved []minISRNote
-	err := c.retry(ctx, func() (err error) {
-		saved, err = c.readMinISRNotes(ctx, kind)
+	err := k.cluster.retry(ctx, func() (err error) {
+		saved, err = k.readNotes(ctx, kind)
 		return err
 	})
 	if err != nil || len(saved) == 0 {
 		return err
 	}
-	return c.WithLock(ctx, func() error { return c.settleMinISRNotes(ctx, kind, settle) })
+	return k.cluster.WithLock(ctx, func() error { return k.settleNotes(ctx, kind, settle) })
 }
 
-// HasLoweredMinISR reports whether an earlier command has lowered min.insync.replicas of a topic, and has not restored it.
-func (c Cluster) HasLoweredMinISR(ctx context.Context, topic string) (bool, error) {
-	saved, err := c.readMinISRNotes(ctx, loweredMinISR)
+// HasLowered reports whether an earlier command has lowered min.insync.replicas of a topic, and has not restored it.
+func (k MinISRKeeper) HasLowered(ctx context.Context, topic string) (bool, error) {
+	saved, err := k.readNotes(ctx, loweredMinISR)
 	return slices.ContainsFunc(saved, func(n minISRNote) bool { return n.topic == topic }), err
 }
 
@@ -152,13 +153,13 @@ func (c Cluster) ReadMinISR(ctx context.Context, s *State, topics []string) erro
 	return err
 }
 
-// lowerMinISR lowers min.insync.replicas of the internal topics that would refuse writes during these moves, which must be sorted
+// lower lowers min.insync.replicas of the internal topics that would refuse writes during these moves, which must be sorted
 // and add replicas. For a user without the rights, the moves begin all the same.
-func (c Cluster) lowerMinISR(ctx context.Context, transfers []plan.Move) error {
+func (k MinISRKeeper) lower(ctx context.Context, transfers []plan.Move) error {
 	internal := lists.Filter(transfers, func(m plan.Move) bool { return protocol.IsOwnTopic(m.Topic) })
 	for _, topic := range topicsOf(internal) {
 		replicas := slices.Min(lists.Map(movesOf(internal, topic), func(m plan.Move) int { return len(m.From) }))
-		err := c.retry(ctx, func() error { return c.lowerMinISROf(ctx, topic, replicas) })
+		err := k.cluster.retry(ctx, func() error { return k.lowerTopic(ctx, topic, replicas) })
 		if err != nil && !admin.IsDenial(err) {
 			return err
 		}
@@ -170,14 +171,14 @@ func movesOf(all []plan.Move, topic string) []plan.Move {
 	return lists.Filter(all, func(m plan.Move) bool { return m.Topic == topic })
 }
 
-func (c Cluster) lowerMinISROf(ctx context.Context, topic string, replicas int) error {
-	found, err := c.MinISRs(ctx, []string{topic})
+func (k MinISRKeeper) lowerTopic(ctx context.Context, topic string, replicas int) error {
+	found, err := k.cluster.MinISRs(ctx, []string{topic})
 	if err != nil {
 		return err
 	}
 	current := found[topic]
 	if !current.exists() { // that broker may not know the topic yet
-		current, err = c.agreedMinISR(ctx, topic)
+		current, err = k.readAgreed(ctx, topic)
 		if err != nil {
 			return err
 		}
@@ -186,19 +187,19 @@ func (c Cluster) lowerMinISROf(ctx context.Context, topic string, replicas int) 
 		return nil
 	}
 	n := minISRNote{kind: loweredMinISR, topic: topic, during: strconv.Itoa(replicas), after: current.own()}
-	if err := c.setSharedProperties(ctx, []string{n.name()}, "true"); err != nil {
+	if err := k.cluster.setSharedProperties(ctx, []string{n.name()}, "true"); err != nil {
 		return err
 	}
-	return c.setMinISR(ctx, topic, n.during)
+	return k.set(ctx, topic, n.during)
 }
 
-// setMinISR sets min.insync.replicas of a topic, and waits until all brokers show it. With the value "", the topic inherits it.
-func (c Cluster) setMinISR(ctx context.Context, topic, value string) error {
-	if err := c.alter(ctx, topicConfig, map[string]edits{topic: {minISRName: value}}); err != nil {
+// set sets min.insync.replicas of a topic, and waits until all brokers show it. With the value "", the topic inherits it.
+func (k MinISRKeeper) set(ctx context.Context, topic, value string) error {
+	if err := k.cluster.alter(ctx, topicConfig, map[string]edits{topic: {minISRName: value}}); err != nil {
 		return err
 	}
-	return c.retry(ctx, func() error {
-		current, err := c.agreedMinISR(ctx, topic)
+	return k.cluster.retry(ctx, func() error {
+		current, err := k.readAgreed(ctx, topic)
 		if err == nil && current.exists() && current.own() != value {
 			return errNotApplied
 		}
@@ -206,17 +207,17 @@ func (c Cluster) setMinISR(ctx context.Context, topic, value string) error {
 	})
 }
 
-// agreedMinISR returns min.insync.replicas of a topic, or an error if the running brokers differ about it. The word of one broker
+// readAgreed returns min.insync.replicas of a topic, or an error if the running brokers differ about it. The word of one broker
 // is not enough to delete a note: a broker may show an old value, or may not know the topic just after its start.
 // If the topic inherits the setting, the result is the lowest value.
-func (c Cluster) agreedMinISR(ctx context.Context, topic string) (MinISR, error) {
-	ids, err := c.runningBrokers(ctx)
+func (k MinISRKeeper) readAgreed(ctx context.Context, topic string) (MinISR, error) {
+	ids, err := k.cluster.runningBrokers(ctx)
 	if err != nil {
 		return MinISR{}, err
 	}
 	var agreed MinISR
 	for i, id := range ids {
-		found, err := c.minISRsAt(ctx, c.broker(id), []string{topic})
+		found, err := k.cluster.minISRsAt(ctx, k.cluster.broker(id), []string{topic})
 		if err != nil {
 			return MinISR{}, err
 		}
@@ -231,21 +232,21 @@ func (c Cluster) agreedMinISR(ctx context.Context, topic string) (MinISR, error)
 	return agreed, nil
 }
 
-// RestoreMinISR gives topics the min.insync.replicas back that they had before their moves. It skips topics that are still moving.
+// Restore gives topics the min.insync.replicas back that they had before their moves. It skips topics that are still moving.
 // A value that somebody has set meanwhile stays.
-func (c Cluster) RestoreMinISR(ctx context.Context) error {
-	return c.lockAndSettleMinISRNotes(ctx, loweredMinISR, func(n minISRNote) error { return c.restoreMinISROf(ctx, n) })
+func (k MinISRKeeper) Restore(ctx context.Context) error {
+	return k.lockAndSettleNotes(ctx, loweredMinISR, func(n minISRNote) error { return k.restoreTopic(ctx, n) })
 }
 
-// restoreMinISR is RestoreMinISR for a caller that has the lock.
-func (c Cluster) restoreMinISR(ctx context.Context) error {
-	return c.settleMinISRNotes(ctx, loweredMinISR, func(n minISRNote) error { return c.restoreMinISROf(ctx, n) })
+// restore is Restore for a caller that has the lock.
+func (k MinISRKeeper) restore(ctx context.Context) error {
+	return k.settleNotes(ctx, loweredMinISR, func(n minISRNote) error { return k.restoreTopic(ctx, n) })
 }
 
-func (c Cluster) restoreMinISROf(ctx context.Context, n minISRNote) error {
-	current, err := c.agreedMinISR(ctx, n.topic)
+func (k MinISRKeeper) restoreTopic(ctx context.Context, n minISRNote) error {
+	current, err := k.readAgreed(ctx, n.topic)
 	if err != nil || current.own() != n.during {
 		return err
 	}
-	return c.setMinISR(ctx, n.topic, n.after)
+	return k.set(ctx, n.topic, n.after)
 }

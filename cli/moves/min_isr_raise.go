@@ -14,11 +14,11 @@ import (
 // long. So it saves the changes as notes, and the command that sees the moves end carries them out.
 
 // saveRaises writes the notes for the changes of a plan. It returns their names.
-func (c Cluster) saveRaises(ctx context.Context, changes []plan.MinISRChange) (names []string, err error) {
+func (k MinISRKeeper) saveRaises(ctx context.Context, changes []plan.MinISRChange) (names []string, err error) {
 	for _, change := range changes {
 		var current MinISR
-		err := c.retry(ctx, func() (err error) {
-			current, err = c.agreedMinISR(ctx, change.Topic)
+		err := k.cluster.retry(ctx, func() (err error) {
+			current, err = k.readAgreed(ctx, change.Topic)
 			return err
 		})
 		if err != nil {
@@ -27,7 +27,7 @@ func (c Cluster) saveRaises(ctx context.Context, changes []plan.MinISRChange) (n
 		n := minISRNote{kind: plannedMinISR, topic: change.Topic, during: current.own(), after: strconv.Itoa(change.To)}
 		names = append(names, n.name())
 	}
-	return names, c.retry(ctx, func() error { return c.setSharedProperties(ctx, names, "true") })
+	return names, k.cluster.retry(ctx, func() error { return k.cluster.setSharedProperties(ctx, names, "true") })
 }
 
 // RaiseOutcome says what has become of a planned change of min.insync.replicas.
@@ -37,31 +37,31 @@ type RaiseOutcome struct {
 	Done  bool // otherwise the topic lacks the planned replicas, and the change is dropped
 }
 
-// FinishRaises carries out the changes that [Cluster.Start] has saved, and reports each one. It skips topics that are still moving.
+// FinishRaises carries out the changes that [Mover.Start] has saved, and reports each one. It skips topics that are still moving.
 // A value that somebody has set meanwhile stays. After an error, the next call continues.
-func (c Cluster) FinishRaises(ctx context.Context, report func(RaiseOutcome)) error {
-	return c.lockAndSettleMinISRNotes(ctx, plannedMinISR, func(n minISRNote) error {
+func (k MinISRKeeper) FinishRaises(ctx context.Context, report func(RaiseOutcome)) error {
+	return k.lockAndSettleNotes(ctx, plannedMinISR, func(n minISRNote) error {
 		to, _ := strconv.Atoi(n.after) // a malformed note raises nothing
-		current, err := c.agreedMinISR(ctx, n.topic)
+		current, err := k.readAgreed(ctx, n.topic)
 		if err != nil || current.own() != n.during {
 			return err
 		}
-		return c.raise(ctx, plan.MinISRChange{Topic: n.topic, To: to}, report)
+		return k.raise(ctx, plan.MinISRChange{Topic: n.topic, To: to}, report)
 	})
 }
 
-// Raise is FinishRaises for a change that [Cluster.Start] could not save.
-func (c Cluster) Raise(ctx context.Context, change plan.MinISRChange, report func(RaiseOutcome)) error {
-	return c.retry(ctx, func() error { return c.raise(ctx, change, report) })
+// Raise is FinishRaises for a change that [Mover.Start] could not save.
+func (k MinISRKeeper) Raise(ctx context.Context, change plan.MinISRChange, report func(RaiseOutcome)) error {
+	return k.cluster.retry(ctx, func() error { return k.raise(ctx, change, report) })
 }
 
 // raise makes one attempt at a change. It never lowers the setting.
-func (c Cluster) raise(ctx context.Context, change plan.MinISRChange, report func(RaiseOutcome)) error {
-	current, err := c.agreedMinISR(ctx, change.Topic)
+func (k MinISRKeeper) raise(ctx context.Context, change plan.MinISRChange, report func(RaiseOutcome)) error {
+	current, err := k.readAgreed(ctx, change.Topic)
 	if err != nil || !current.exists() || current.Value >= change.To {
 		return err
 	}
-	done, err := c.raiseIfReplicated(ctx, change.Topic, change.To)
+	done, err := k.raiseIfReplicated(ctx, change.Topic, change.To)
 	if err != nil {
 		return fmt.Errorf("cannot raise %s of topic %s to %d: %w", minISRName, change.Topic, change.To, err)
 	}
@@ -69,9 +69,9 @@ func (c Cluster) raise(ctx context.Context, change plan.MinISRChange, report fun
 	return nil
 }
 
-// DropRaises deletes the changes that [Cluster.Start] has saved, and reports their topics. It skips topics that are still moving.
-func (c Cluster) DropRaises(ctx context.Context, report func(topic string)) error {
-	return c.lockAndSettleMinISRNotes(ctx, plannedMinISR, func(n minISRNote) error {
+// DropRaises deletes the changes that [Mover.Start] has saved, and reports their topics. It skips topics that are still moving.
+func (k MinISRKeeper) DropRaises(ctx context.Context, report func(topic string)) error {
+	return k.lockAndSettleNotes(ctx, plannedMinISR, func(n minISRNote) error {
 		report(n.topic)
 		return nil
 	})
@@ -79,8 +79,8 @@ func (c Cluster) DropRaises(ctx context.Context, report func(topic string)) erro
 
 // raiseIfReplicated sets min.insync.replicas of a topic, unless a partition lacks a safe number of replicas. It fails if a
 // partition has fewer replicas in sync than the new value requires.
-func (c Cluster) raiseIfReplicated(ctx context.Context, topic string, to int) (done bool, err error) {
-	s, err := c.metadata(ctx, controller{c}, topic)
+func (k MinISRKeeper) raiseIfReplicated(ctx context.Context, topic string, to int) (done bool, err error) {
+	s, err := k.cluster.metadata(ctx, controller{k.cluster}, topic)
 	if err != nil {
 		return false, err
 	}
@@ -97,5 +97,5 @@ func (c Cluster) raiseIfReplicated(ctx context.Context, topic string, to int) (d
 			return false, fmt.Errorf("partition %s has only %s in sync, and would refuse writes", p.ID, text.Count(len(p.ISR), "replica"))
 		}
 	}
-	return true, c.setMinISR(ctx, topic, strconv.Itoa(to))
+	return true, k.set(ctx, topic, strconv.Itoa(to))
 }

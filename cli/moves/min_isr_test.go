@@ -79,19 +79,20 @@ func TestLaggingBrokerDoesNotLoseTheOldMinISR(t *testing.T) {
 				}))
 				simulator.CreateTopicOnBrokers(t, client, "t", "2", 1)
 				c := Cluster{Client: client, Timeout: time.Minute}
+				keeper := MinISRKeeper{c}
 				poll.Until(t, "both brokers know the topic", func() bool {
-					shown, err := c.agreedMinISR(t.Context(), "t")
+					shown, err := keeper.readAgreed(t.Context(), "t")
 					return err == nil && shown.exists()
 				})
 				lags.Store(true)
-				if err := c.retry(t.Context(), func() error { return c.lowerMinISROf(t.Context(), "t", 1) }); err != nil {
+				if err := c.retry(t.Context(), func() error { return keeper.lowerTopic(t.Context(), "t", 1) }); err != nil {
 					t.Fatal(err)
 				}
 				if found, err := c.MinISRs(t.Context(), []string{"t"}); err != nil || found["t"].Value != 1 {
 					t.Fatalf("the setting was not lowered: the topic has %+v, error %v", found["t"], err)
 				}
 				lags.Store(true)
-				if err := c.RestoreMinISR(t.Context()); err != nil {
+				if err := keeper.Restore(t.Context()); err != nil {
 					t.Fatal(err)
 				}
 				if lags.Load() {

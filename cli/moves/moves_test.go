@@ -94,14 +94,14 @@ func TestCancellationGoesOnAfterARefusal(t *testing.T) {
 	}
 	defer client.Close()
 	moves := make([]plan.Move, movesPerRequest+1)
-	c := Cluster{Client: client, Timeout: time.Minute}
-	err = c.sendCancellations(t.Context(), moves)
+	mover := NewMover(Cluster{Client: client, Timeout: time.Minute})
+	err = mover.sendCancellations(t.Context(), moves)
 	if !refused(err) || sent.Load() != int64(len(moves)) {
 		t.Errorf("%d of %d cancellations were sent: %v", sent.Load(), len(moves), err)
 	}
 
 	// A failed start must not claim that such moves are cancelled.
-	err = c.throttleAndAssign(t.Context(), []plan.Move{{From: []int32{1}, To: []int32{2}}}, 0)
+	err = mover.throttleAndAssign(t.Context(), []plan.Move{{From: []int32{1}, To: []int32{2}}}, 0)
 	if err == nil || !strings.Contains(err.Error(), "may be left") {
 		t.Errorf("a start whose undo is refused: %v", err)
 	}

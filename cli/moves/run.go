@@ -13,21 +13,33 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
 
+// Mover starts, adopts and cancels moves.
+type Mover struct {
+	Cluster  Cluster
+	Throttle Throttle
+	MinISR   MinISRKeeper
+}
+
+// NewMover returns a Mover for a cluster.
+func NewMover(c Cluster) Mover {
+	return Mover{Cluster: c, Throttle: Throttle{c}, MinISR: MinISRKeeper{c}}
+}
+
 // Start sets the throttle, unless rate is 0, and gives all moves to the controller, which finishes them even if this program
 // exits. If the controller refuses a move, Start cancels the others and removes the throttle. It fails if the partitions
 // have moved since the plan was made. Once it has begun to make changes it ignores the end of ctx, so that it leaves no partial plan.
 //
-// Start also saves p.MinISR for [Cluster.FinishRaises]. It returns these changes as unsaved if the user lacks the rights for that.
-func (c Cluster) Start(ctx context.Context, p plan.Plan, rate int64) (unsaved []plan.MinISRChange, err error) {
+// Start also saves p.MinISR for [MinISRKeeper.FinishRaises]. It returns these changes as unsaved if the user lacks the rights for that.
+func (v Mover) Start(ctx context.Context, p plan.Plan, rate int64) (unsaved []plan.MinISRChange, err error) {
 	if len(p.Moves) == 0 && len(p.MinISR) == 0 {
 		return nil, nil
 	}
-	err = c.WithLock(ctx, func() error {
-		if err := c.checkCurrent(ctx, p.Moves); err != nil {
+	err = v.Cluster.WithLock(ctx, func() error {
+		if err := v.checkCurrent(ctx, p.Moves); err != nil {
 			return err
 		}
 		ctx := context.WithoutCancel(ctx)
-		noteNames, err := c.saveRaises(ctx, p.MinISR)
+		noteNames, err := v.MinISR.saveRaises(ctx, p.MinISR)
 		if admin.IsDenial(err) {
 			unsaved = p.MinISR
 		} else if err != nil {
@@ -36,9 +48,9 @@ func (c Cluster) Start(ctx context.Context, p plan.Plan, rate int64) (unsaved []
 		if len(p.Moves) == 0 {
 			return nil
 		}
-		err = c.throttleAndAssign(ctx, p.Moves, rate)
+		err = v.throttleAndAssign(ctx, p.Moves, rate)
 		if err != nil {
-			_ = c.setSharedProperties(ctx, noteNames, "") // if this fails, resume or cancel deletes the notes
+			_ = v.Cluster.setSharedProperties(ctx, noteNames, "") // if this fails, resume or cancel deletes the notes
 		}
 		return err
 	})
@@ -63,15 +75,15 @@ func checkNoneRunning(running []plan.Move) error {
 }
 
 // checkCurrent returns an error if partitions are moving, or have moved since the moves were planned.
-func (c Cluster) checkCurrent(ctx context.Context, moves []plan.Move) error {
+func (v Mover) checkCurrent(ctx context.Context, moves []plan.Move) error {
 	var running []plan.Move
 	var s *State
-	err := c.retry(ctx, func() (err error) {
-		running, err = c.RunningMoves(ctx)
+	err := v.Cluster.retry(ctx, func() (err error) {
+		running, err = v.Cluster.RunningMoves(ctx)
 		if err != nil {
 			return err
 		}
-		s, err = c.metadata(ctx, controller{c})
+		s, err = v.Cluster.metadata(ctx, controller{v.Cluster})
 		return err
 	})
 	if err != nil {
@@ -90,7 +102,7 @@ func (c Cluster) checkCurrent(ctx context.Context, moves []plan.Move) error {
 }
 
 // throttleAndAssign makes the changes of Start, and tries to undo them after an error.
-func (c Cluster) throttleAndAssign(ctx context.Context, moves []plan.Move, rate int64) error {
+func (v Mover) throttleAndAssign(ctx context.Context, moves []plan.Move, rate int64) error {
 	// A move that adds no replica has nothing to replicate. It ends at once and cannot be cancelled, so such moves come last.
 	var transfers, others []plan.Move
 	for _, m := range moves {
@@ -101,32 +113,32 @@ func (c Cluster) throttleAndAssign(ctx context.Context, moves []plan.Move, rate 
 		}
 	}
 	if rate > 0 {
-		if err := c.Throttle(ctx, transfers, rate); err != nil {
-			if _, undoErr := c.Unthrottle(ctx); undoErr != nil && !refused(undoErr) {
+		if err := v.Throttle.Set(ctx, transfers, rate); err != nil {
+			if _, undoErr := v.Throttle.Remove(ctx); undoErr != nil && !refused(undoErr) {
 				return withCancelAdvice(err)
 			}
 			return fmt.Errorf("%w; no move has begun", err)
 		}
 	}
-	if err := c.lowerMinISR(ctx, transfers); err != nil {
-		return c.undoStart(ctx, nil, rate, err)
+	if err := v.MinISR.lower(ctx, transfers); err != nil {
+		return v.undoStart(ctx, nil, rate, err)
 	}
 	for _, some := range [][]plan.Move{transfers, others} {
-		if err := c.assign(ctx, some); err != nil {
-			return c.undoStart(ctx, slices.Concat(transfers, others), rate, err)
+		if err := v.assign(ctx, some); err != nil {
+			return v.undoStart(ctx, slices.Concat(transfers, others), rate, err)
 		}
 	}
 	return nil
 }
 
 // undoStart cancels the moves and restores the settings. It returns startErr, with a text that says what is left in the cluster.
-func (c Cluster) undoStart(ctx context.Context, moves []plan.Move, rate int64, startErr error) error {
-	undoErr := c.sendCancellations(ctx, moves)
+func (v Mover) undoStart(ctx context.Context, moves []plan.Move, rate int64, startErr error) error {
+	undoErr := v.sendCancellations(ctx, moves)
 	if undoErr == nil && rate > 0 {
-		_, undoErr = c.Unthrottle(ctx)
+		_, undoErr = v.Throttle.Remove(ctx)
 	}
 	if undoErr == nil {
-		undoErr = c.restoreMinISR(ctx)
+		undoErr = v.MinISR.restore(ctx)
 	}
 	switch {
 	case undoErr == nil:
@@ -148,9 +160,9 @@ func withCancelAdvice(startErr error) error {
 const movesPerRequest = 5000
 
 // assign sends moves, which must be sorted, to the controller. It stops at the first error.
-func (c Cluster) assign(ctx context.Context, moves []plan.Move) error {
+func (v Mover) assign(ctx context.Context, moves []plan.Move) error {
 	for some := range progress.Chunks(ctx, "sending moves to the controller", moves, movesPerRequest) {
-		if err := c.assignAtOnce(ctx, some); err != nil {
+		if err := v.assignAtOnce(ctx, some); err != nil {
 			return err
 		}
 	}
@@ -158,9 +170,9 @@ func (c Cluster) assign(ctx context.Context, moves []plan.Move) error {
 }
 
 // assignAtOnce sends moves in one request. A move without To is cancelled.
-func (c Cluster) assignAtOnce(ctx context.Context, moves []plan.Move) error {
+func (v Mover) assignAtOnce(ctx context.Context, moves []plan.Move) error {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.TimeoutMillis = c.timeoutMillis()
+	req.TimeoutMillis = v.Cluster.timeoutMillis()
 	for i, m := range moves {
 		if i == 0 || moves[i-1].Topic != m.Topic {
 			req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: m.Topic})
@@ -168,8 +180,8 @@ func (c Cluster) assignAtOnce(ctx context.Context, moves []plan.Move) error {
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: m.Partition, Replicas: m.To})
 	}
-	return c.retry(ctx, func() error {
-		resp, err := req.RequestWith(ctx, controller{c})
+	return v.Cluster.retry(ctx, func() error {
+		resp, err := req.RequestWith(ctx, controller{v.Cluster})
 		if err == nil {
 			err = errorOf(resp.ErrorCode, resp.ErrorMessage)
 		}

@@ -14,36 +14,39 @@ import (
 // entries of moves follow between two marker entries, which joinList writes and splitList looks for. Any value that must be
 // overwritten is first saved in a note, which is stored in the cluster's configuration.
 
-// Throttle limits the replication for moves to a rate, in bytes per second for each broker. It can be repeated, also with another
+// Throttle sets and removes the throttle of moves.
+type Throttle struct{ cluster Cluster }
+
+// Set limits the replication for moves to a rate, in bytes per second for each broker. It can be repeated, also with another
 // rate. It saves the values that it replaces before it changes anything. The parameter moves must include every running move of the
-// topics concerned, because Throttle replaces the entries that earlier calls have written for these topics.
-func (c Cluster) Throttle(ctx context.Context, moves []plan.Move, rate int64) error {
+// topics concerned, because Set replaces the entries that earlier calls have written for these topics.
+func (t Throttle) Set(ctx context.Context, moves []plan.Move, rate int64) error {
 	entries := entriesOf(moves)
 	if len(entries) == 0 {
 		return nil
 	}
 	transferring := transferringBrokers(moves)
-	return c.retry(ctx, func() error {
-		s, err := c.metadata(ctx, c.Client)
+	return t.cluster.retry(ctx, func() error {
+		s, err := t.cluster.metadata(ctx, t.cluster.Client)
 		if err != nil {
 			return err
 		}
 		change := newThrottleChange()
-		if err := c.planLists(ctx, change, entries); err != nil {
+		if err := t.planLists(ctx, change, entries); err != nil {
 			return err
 		}
 		for _, b := range s.Brokers {
 			if !transferring[b.ID] {
 				continue
 			}
-			if err := c.planRate(ctx, change, b.ID, rate); err != nil {
+			if err := t.planRate(ctx, change, b.ID, rate); err != nil {
 				return err
 			}
 		}
-		if err := c.saveOperatorsValues(ctx, change.notes); err != nil {
+		if err := t.saveOperatorsValues(ctx, change.notes); err != nil {
 			return err
 		}
-		return c.setListsAndRates(ctx, change)
+		return t.setListsAndRates(ctx, change)
 	})
 }
 
@@ -74,8 +77,8 @@ func newThrottleChange() *throttleChange {
 
 // planLists adds the topics' new lists to change. Each has the operator's entries and the given ones, but none of earlier moves.
 // entries is by topic, and then in the order of sides.
-func (c Cluster) planLists(ctx context.Context, change *throttleChange, entries map[string]*entriesBySide) error {
-	currentLists, err := c.readReplicaLists(ctx, slices.Collect(maps.Keys(entries)))
+func (t Throttle) planLists(ctx context.Context, change *throttleChange, entries map[string]*entriesBySide) error {
+	currentLists, err := t.readReplicaLists(ctx, slices.Collect(maps.Keys(entries)))
 	if err != nil {
 		return err
 	}
@@ -99,8 +102,8 @@ func (c Cluster) planLists(ctx context.Context, change *throttleChange, entries 
 }
 
 // planRate adds one broker's new rates to change.
-func (c Cluster) planRate(ctx context.Context, change *throttleChange, broker int32, rate int64) error {
-	currentRates, err := c.readRates(ctx, broker)
+func (t Throttle) planRate(ctx context.Context, change *throttleChange, broker int32, rate int64) error {
+	currentRates, err := t.readRates(ctx, broker)
 	if err != nil {
 		return err
 	}
@@ -115,34 +118,34 @@ func (c Cluster) planRate(ctx context.Context, change *throttleChange, broker in
 
 // saveOperatorsValues writes the notes for the settings that have none yet. If a setting has a note, an earlier call has already
 // saved the operator's value and overwritten the setting. A new note would save that call's throttle instead.
-func (c Cluster) saveOperatorsValues(ctx context.Context, wanted notes) error {
-	stored, err := c.readNotes(ctx, c.Client)
+func (t Throttle) saveOperatorsValues(ctx context.Context, wanted notes) error {
+	stored, err := t.readNotes(ctx, t.cluster.Client)
 	if err != nil {
 		return err
 	}
-	return c.writeNotes(ctx, wanted.withoutSettingsOf(stored))
+	return t.writeNotes(ctx, wanted.withoutSettingsOf(stored))
 }
 
 // setListsAndRates changes the lists before the rates. A broker applies changes in order, so when setRates has seen the new rates
 // on a broker, that broker has the lists too.
-func (c Cluster) setListsAndRates(ctx context.Context, change *throttleChange) error {
-	if err := c.alter(ctx, topicConfig, change.lists); err != nil {
+func (t Throttle) setListsAndRates(ctx context.Context, change *throttleChange) error {
+	if err := t.cluster.alter(ctx, topicConfig, change.lists); err != nil {
 		return err
 	}
-	return c.setRates(ctx, change.rates)
+	return t.setRates(ctx, change.rates)
 }
 
 // ChangeRate throttles the running moves to another rate. 0 removes the throttle.
-func (c Cluster) ChangeRate(ctx context.Context, rate int64) error {
-	return c.WithLock(ctx, func() error {
+func (t Throttle) ChangeRate(ctx context.Context, rate int64) error {
+	return t.cluster.WithLock(ctx, func() error {
 		if rate == 0 {
-			_, err := c.Unthrottle(ctx)
+			_, err := t.Remove(ctx)
 			return err
 		}
-		running, err := c.RunningMoves(ctx)
+		running, err := t.cluster.RunningMoves(ctx)
 		if err != nil {
 			return err
 		}
-		return c.Throttle(ctx, running, rate)
+		return t.Set(ctx, running, rate)
 	})
 }

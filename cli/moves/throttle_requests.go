@@ -2,7 +2,6 @@ package moves
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -13,14 +12,14 @@ import (
 )
 
 // readReplicaLists returns the lists of throttled replicas of topics.
-func (c Cluster) readReplicaLists(ctx context.Context, topics []string) (map[string]configs, error) {
-	return c.describe(ctx, c.Client, topicConfig, topics, listName(sides[0]), listName(sides[1]))
+func (t Throttle) readReplicaLists(ctx context.Context, topics []string) (map[string]configs, error) {
+	return t.cluster.describe(ctx, t.cluster.Client, topicConfig, topics, listName(sides[0]), listName(sides[1]))
 }
 
 // readRates returns the rates that are set for this one broker, by the name of the setting.
-func (c Cluster) readRates(ctx context.Context, id int32) (map[string]string, error) {
+func (t Throttle) readRates(ctx context.Context, id int32) (map[string]string, error) {
 	name := strconv.Itoa(int(id))
-	found, err := c.describe(ctx, c.broker(id), brokerConfig, []string{name}, rateName(sides[0]), rateName(sides[1]))
+	found, err := t.cluster.describe(ctx, t.cluster.broker(id), brokerConfig, []string{name}, rateName(sides[0]), rateName(sides[1]))
 	if err != nil {
 		return nil, err
 	}
@@ -37,20 +36,18 @@ func (c Cluster) readRates(ctx context.Context, id int32) (map[string]string, er
 	return rates, nil
 }
 
-var errNotApplied = errors.New("the brokers have not applied a change of their configuration in time")
-
 // setRates changes the rates of brokers, and waits until the brokers show them. Without the wait, the next move could read an
 // outdated rate and save it as the operator's.
-func (c Cluster) setRates(ctx context.Context, changes map[string]edits) error {
-	if err := c.alter(ctx, brokerConfig, changes); err != nil {
+func (t Throttle) setRates(ctx context.Context, changes map[string]edits) error {
+	if err := t.cluster.alter(ctx, brokerConfig, changes); err != nil {
 		return err
 	}
-	return c.awaitBrokers(ctx, func(id int32) error {
+	return t.cluster.awaitBrokers(ctx, func(id int32) error {
 		wanted := changes[strconv.Itoa(int(id))]
 		if len(wanted) == 0 {
 			return nil
 		}
-		currentRates, err := c.readRates(ctx, id)
+		currentRates, err := t.readRates(ctx, id)
 		if err != nil {
 			return err
 		}
@@ -64,8 +61,8 @@ func (c Cluster) setRates(ctx context.Context, changes map[string]edits) error {
 }
 
 // readNotes returns the notes that a broker knows.
-func (c Cluster) readNotes(ctx context.Context, from kmsg.Requestor) (all notes, err error) {
-	found, err := c.describe(ctx, from, brokerConfig, []string{allBrokers})
+func (t Throttle) readNotes(ctx context.Context, from kmsg.Requestor) (all notes, err error) {
+	found, err := t.cluster.describe(ctx, from, brokerConfig, []string{allBrokers})
 	for name := range found[allBrokers] {
 		if n, ok := parseNote(name); ok {
 			all = append(all, n)
@@ -74,37 +71,10 @@ func (c Cluster) readNotes(ctx context.Context, from kmsg.Requestor) (all notes,
 	return all, err
 }
 
-func (c Cluster) writeNotes(ctx context.Context, added notes) error {
-	return c.setSharedProperties(ctx, lists.Map(added, note.name), "true") // any text would do: a note's content is in its name
+func (t Throttle) writeNotes(ctx context.Context, added notes) error {
+	return t.cluster.setSharedProperties(ctx, lists.Map(added, note.name), "true") // any text would do: a note's content is in its name
 }
 
-func (c Cluster) deleteNotes(ctx context.Context, obsolete notes) error {
-	return c.setSharedProperties(ctx, lists.Map(obsolete, note.name), "")
-}
-
-// setSharedProperties gives properties of all brokers a value, or deletes them if value is "". It waits until all brokers show that.
-func (c Cluster) setSharedProperties(ctx context.Context, names []string, value string) error {
-	if len(names) == 0 {
-		return nil
-	}
-	change := edits{}
-	for _, name := range names {
-		change[name] = value
-	}
-	if err := c.alter(ctx, brokerConfig, map[string]edits{allBrokers: change}); err != nil {
-		return err
-	}
-	return c.awaitBrokers(ctx, func(id int32) error {
-		found, err := c.describe(ctx, c.broker(id), brokerConfig, []string{allBrokers})
-		if err != nil {
-			return err
-		}
-		shouldExist := value != ""
-		for _, name := range names {
-			if _, exists := found[allBrokers][name]; exists != shouldExist {
-				return errNotApplied
-			}
-		}
-		return nil
-	})
+func (t Throttle) deleteNotes(ctx context.Context, obsolete notes) error {
+	return t.cluster.setSharedProperties(ctx, lists.Map(obsolete, note.name), "")
 }

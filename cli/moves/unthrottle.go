@@ -15,32 +15,32 @@ import (
 //   - A list usually still has the operator's entries. Those of moves stand between two marker entries, and splitList cuts them out.
 //   - A rate was overwritten, and so was a list that became too long. A note has the old value.
 
-// Unthrottle restores the throttles that the operator had set before the moves. A broker's rate can be changed only while the
-// broker runs, so Unthrottle returns the stopped brokers, which keep the rate of the moves until a later call.
-func (c Cluster) Unthrottle(ctx context.Context) (stillThrottled []int32, err error) {
-	err = c.retry(ctx, func() error {
-		s, err := c.metadata(ctx, c.Client)
+// Remove restores the throttles that the operator had set before the moves. A broker's rate can be changed only while the
+// broker runs, so Remove returns the stopped brokers, which keep the rate of the moves until a later call.
+func (t Throttle) Remove(ctx context.Context) (stillThrottled []int32, err error) {
+	err = t.cluster.retry(ctx, func() error {
+		s, err := t.cluster.metadata(ctx, t.cluster.Client)
 		if err != nil {
 			return err
 		}
-		storedNotes, err := c.readNotes(ctx, c.Client)
+		storedNotes, err := t.readNotes(ctx, t.cluster.Client)
 		if err != nil {
 			stillThrottled = []int32{} // drops the result of an earlier attempt
 			return err
 		}
 		stillThrottled = lists.Without(storedNotes.brokers(), s.ids()) // s lists only the running brokers
 		if len(storedNotes) == 0 {
-			return nil // Throttle writes its notes first, so no list has been changed either
+			return nil // Set writes its notes first, so no list has been changed either
 		}
-		currentLists, err := c.readReplicaLists(ctx, s.Topics())
+		currentLists, err := t.readReplicaLists(ctx, s.Topics())
 		if err != nil {
 			return err
 		}
 		change := planRestore(s, currentLists, storedNotes)
-		if err := c.setListsAndRates(ctx, change); err != nil {
+		if err := t.setListsAndRates(ctx, change); err != nil {
 			return err
 		}
-		return c.deleteNotes(ctx, change.notes)
+		return t.deleteNotes(ctx, change.notes)
 	})
 	return stillThrottled, err
 }
@@ -77,43 +77,43 @@ func planRestore(s *State, currentLists map[string]configs, storedNotes notes) *
 	return change
 }
 
-// UnthrottleIfIdle is Unthrottle for a caller whose moves have ended. If another command has started moves meanwhile, the throttle
+// RemoveIfIdle is Remove for a caller whose moves have ended. If another command has started moves meanwhile, the throttle
 // stays for those moves.
-func (c Cluster) UnthrottleIfIdle(ctx context.Context) (stillThrottled []int32, otherMovesRun bool, err error) {
-	if brokers, err := c.Throttled(ctx); err == nil && len(brokers) == 0 {
+func (t Throttle) RemoveIfIdle(ctx context.Context) (stillThrottled []int32, otherMovesRun bool, err error) {
+	if brokers, err := t.Brokers(ctx); err == nil && len(brokers) == 0 {
 		return []int32{}, false, nil // nothing is throttled, so the lock is not needed
 	}
-	err = c.WithLock(ctx, func() error {
-		err := c.retry(ctx, func() error {
-			running, err := c.RunningMoves(ctx)
+	err = t.cluster.WithLock(ctx, func() error {
+		err := t.cluster.retry(ctx, func() error {
+			running, err := t.cluster.RunningMoves(ctx)
 			otherMovesRun = len(running) > 0
 			return err
 		})
 		stillThrottled = []int32{}
 		if err == nil && !otherMovesRun {
-			stillThrottled, err = c.Unthrottle(ctx)
+			stillThrottled, err = t.Remove(ctx)
 		}
 		return err
 	})
 	return stillThrottled, otherMovesRun, err
 }
 
-// Throttled returns the brokers that have the throttle of a move.
-func (c Cluster) Throttled(ctx context.Context) ([]int32, error) {
-	storedNotes, err := c.readNotes(ctx, c.Client)
+// Brokers returns the brokers that have the throttle of a move.
+func (t Throttle) Brokers(ctx context.Context) ([]int32, error) {
+	storedNotes, err := t.readNotes(ctx, t.cluster.Client)
 	return storedNotes.brokers(), err
 }
 
-// throttledPartitions returns the partitions that moves have added to the throttled lists of topics. These moves may have ended.
-func (c Cluster) throttledPartitions(ctx context.Context, s *State) (ids []plan.ID, err error) {
-	brokers, err := c.Throttled(ctx)
+// partitions returns the partitions that moves have added to the throttled lists of topics. These moves may have ended.
+func (t Throttle) partitions(ctx context.Context, s *State) (ids []plan.ID, err error) {
+	brokers, err := t.Brokers(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if len(brokers) == 0 { // no move is throttled
 		return nil, nil
 	}
-	currentLists, err := c.readReplicaLists(ctx, s.Topics())
+	currentLists, err := t.readReplicaLists(ctx, s.Topics())
 	for topic, values := range currentLists {
 		_, entriesOfMoves, _ := splitList(text.OrEmpty(values[listName("follower")].Value))
 		for _, entry := range entriesOfMoves {
