@@ -73,7 +73,7 @@ func (r *request) checkDeletion(topic string) (warnings []string, err error) {
 		return nil, err
 	}
 	defer release()
-	all, err := r.freshMetadata(r.Context())
+	all, err := r.cluster().freshMetadata(r.Context())
 	if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,7 @@ func lossLinks(problems []diagnose.Problem) []linkView {
 
 // acknowledgeLosses returns the dialog that shows the reports about lost records, and removes exactly those.
 func acknowledgeLosses(r *request) (*dialog, error) {
-	meta, err := r.metadata(r.Context())
+	meta, err := r.cluster().metadata(r.Context())
 	if err != nil {
 		return nil, err
 	}

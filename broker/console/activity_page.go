@@ -22,7 +22,7 @@ const busiestTopics = 20
 // showActivity shows plots of the recent throughput and latency, and the busiest topics. It shows them for all brokers
 // together, or for the one that the parameter "broker" names.
 func showActivity(r *request) error {
-	brokers, err := r.liveBrokers(r.Context())
+	brokers, err := r.cluster().liveBrokers(r.Context())
 	if err != nil {
 		return err
 	}

@@ -17,20 +17,20 @@ const rightsTime = 500 * time.Millisecond
 
 // authorizedOperations asks the brokers what the user may do with a resource. It returns 0 if they do not say. They answer
 // only for topics, groups and the cluster, and only to users who may describe these.
-func (r *request) authorizedOperations(on resource) acl.Operations {
-	ctx, cancel := context.WithTimeout(r.Context(), rightsTime)
+func (own *ownRights) authorizedOperations(ctx context.Context, on resource) acl.Operations {
+	ctx, cancel := context.WithTimeout(ctx, rightsTime)
 	defer cancel()
 	var bits int32
 	switch on.kind {
 	case acl.Cluster:
-		allowed, err := admin.ClusterOperations(ctx, r.ownBroker())
+		allowed, err := admin.ClusterOperations(ctx, own.ownBroker)
 		if err == nil {
 			bits = int32(allowed)
 		}
 	case acl.Topic:
-		bits = topicOperations(ctx, r.ownBroker(), on.name)
+		bits = topicOperations(ctx, own.ownBroker, on.name)
 	case acl.Group:
-		bits = groupOperations(ctx, r.client, on.name)
+		bits = groupOperations(ctx, own.client, on.name)
 	}
 	return acl.Operations(max(bits, 0)) // a negative number is no answer
 }

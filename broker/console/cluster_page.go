@@ -25,10 +25,10 @@ const maxStartProblems = 5
 // showCluster serves the console's start page. It reads the versions, the plots and the overview at the same time.
 func showCluster(r *request) error {
 	versions := make(chan map[int32]string, 1)
-	go func() { versions <- r.versions() }()
+	go func() { versions <- r.cluster().versions(r.Context()) }()
 	traffic := make(chan *plots, 1)
 	go func() { traffic <- r.clusterPlots() }()
-	o, err := r.overview()
+	o, err := r.cluster().overview(r.Context())
 	known := <-versions
 	plots := <-traffic
 	if err != nil {

@@ -78,7 +78,7 @@ func possibleTypes(g admin.Group) (groupTypes, notes []string) {
 
 // configurableBrokers returns links to the live brokers, or an error if the chosen one is not among them.
 func configurableBrokers(r *request, chosen, search string) (links []linkView, err error) {
-	live, err := r.liveBrokers(r.Context())
+	live, err := r.cluster().liveBrokers(r.Context())
 	if err != nil {
 		return nil, err
 	}

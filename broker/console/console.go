@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/authlimit"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
+	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -162,7 +163,10 @@ func (c *Console) servePage(w http.ResponseWriter, hr *http.Request, rt route) {
 		client:   client,
 		admin:    kadm.NewClient(client),
 		actions:  c.actions,
-		rights:   ownRights{},
+	}
+	principal, _ := security.ParsePrincipal(r.principal()) // cannot fail: the text always has a type, as in "User:alice"
+	r.rights = &ownRights{
+		principal: principal, client: client, ownBroker: r.ownBroker(), acls: c.local.acls, known: map[resource]acl.Operations{},
 	}
 	if err := rt.handle(r); err != nil {
 		v = r.visitorWithProblems()

@@ -25,7 +25,7 @@ func (k dialogKind) check(r *request, query url.Values) error {
 	if on == wholeCluster && r.isStranger() {
 		return errStranger
 	}
-	if r.lacks(k.need.operation, on) {
+	if r.rights.lacks(r.Context(), k.need.operation, on) {
 		return r.denied(k.need.String())
 	}
 	return nil

@@ -52,27 +52,27 @@ func (s lagSum) String() string {
 }
 
 // groups returns all groups except queues, with their lag. The user's session caches the result for keepTime. Reading the groups
-// of a large cluster takes much memory, and several users can do so at once. So a new reading waits until r.memory has room for it.
-func (r *request) groups() (*groupList, error) {
-	return r.session.groups.getWithAdmission(r.Context(), r.memory.admit, keepTime, r.readGroups)
+// of a large cluster takes much memory, and several users can do so at once. So a new reading waits until c.memory has room for it.
+func (c clusterReader) groups(ctx context.Context) (*groupList, error) {
+	return c.session.groups.getWithAdmission(ctx, c.memory.admit, keepTime, c.readGroups)
 }
 
 // listGroups returns the groups of all types. After an error it returns those of the brokers that have responded.
-func (r *request) listGroups(ctx context.Context) ([]admin.Group, error) {
+func (c clusterReader) listGroups(ctx context.Context) ([]admin.Group, error) {
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
-	brokers, err := r.liveBrokers(ctx)
+	brokers, err := c.liveBrokers(ctx)
 	if err != nil {
 		return nil, err
 	}
-	groups, err := admin.ListGroupsAt(ctx, r.client, brokers)
-	r.memory.sawGroups(len(groups))
+	groups, err := admin.ListGroupsAt(ctx, c.client, brokers)
+	c.memory.sawGroups(len(groups))
 	return groups, err
 }
 
 // readGroups reads the groups and their lags from the brokers. If it gets only a part of them, it adds a note.
-func (r *request) readGroups(ctx context.Context) (*groupList, error) {
-	listed, err := r.listGroups(ctx)
+func (c clusterReader) readGroups(ctx context.Context) (*groupList, error) {
+	listed, err := c.listGroups(ctx)
 	if err != nil && len(listed) == 0 {
 		return nil, err
 	}
@@ -82,12 +82,12 @@ func (r *request) readGroups(ctx context.Context) (*groupList, error) {
 	}
 	consumers, _ := admin.SplitGroups(listed)
 	// The metadata is requested only if a group has offsets, and at most once.
-	metadata := sync.OnceValues(func() (*kmsg.MetadataResponse, error) { return r.metadata(ctx) })
+	metadata := sync.OnceValues(func() (*kmsg.MetadataResponse, error) { return c.metadata(ctx) })
 	var failures []error
 	var endsErr error
 	// Read a part of the groups at a time, so that their offsets fit into memory.
 	for some := range admin.GroupsInParts(ctx, consumers) {
-		lags, err := admin.LagsAt(ctx, r.client, some, func(context.Context) (*kmsg.MetadataResponse, error) { return metadata() })
+		lags, err := admin.LagsAt(ctx, c.client, some, func(context.Context) (*kmsg.MetadataResponse, error) { return metadata() })
 		if endsErr == nil {
 			endsErr = err
 		}

@@ -27,7 +27,7 @@ var groupOrders = map[string]order[groupSummary]{
 // showGroups serves the list of groups. The groups and their lags come from a cache. The numbers of members are read anew, but only
 // for the groups on the current page.
 func showGroups(r *request) error {
-	all, err := r.groups()
+	all, err := r.cluster().groups(r.Context())
 	if err != nil {
 		return err
 	}

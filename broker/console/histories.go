@@ -79,14 +79,6 @@ func (h histories) notes() (notes []string) {
 	return notes
 }
 
-func (r *request) liveBrokers(ctx context.Context) ([]int32, error) {
-	meta, err := admin.Brokers(ctx, r.client.SeedBrokers()[0])
-	if err != nil {
-		return nil, err
-	}
-	return admin.BrokerIDs(meta), nil
-}
-
 const activityHidden = "The activity of whole brokers is hidden: this user has no DESCRIBE right on the cluster."
 
 // isHidden reports whether a broker has withheld its series, because the user lacks a right.
@@ -101,7 +93,7 @@ func throughputPlot(span history.Span, s history.Samples) *plot {
 
 func (r *request) clusterPlots() *plots {
 	p, span := newPlots(r.Request)
-	brokers, err := r.liveBrokers(r.Context())
+	brokers, err := r.cluster().liveBrokers(r.Context())
 	if err != nil {
 		return &plots{Notes: []string{"The history is missing: " + explain(err) + "."}}
 	}
@@ -119,7 +111,7 @@ func (r *request) clusterPlots() *plots {
 // partition.
 func (r *request) topicPlots(topic string) *plots {
 	p, span := newPlots(r.Request)
-	brokers, err := r.liveBrokers(r.Context())
+	brokers, err := r.cluster().liveBrokers(r.Context())
 	if err != nil {
 		return &plots{Notes: []string{"The history is missing: " + explain(err) + "."}}
 	}

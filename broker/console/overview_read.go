@@ -19,9 +19,9 @@ import (
 )
 
 // overview returns the brokers, topics and log directories of the whole cluster. The user's session caches them for some seconds.
-// A new read first waits until r.memory has room for it.
-func (r *request) overview() (*overview, error) {
-	return r.session.overview.getWithAdmission(r.Context(), r.memory.admit, keepTime, r.readOverview)
+// A new read first waits until c.memory has room for it.
+func (c clusterReader) overview(ctx context.Context) (*overview, error) {
+	return c.session.overview.getWithAdmission(ctx, c.memory.admit, keepTime, c.readOverview)
 }
 
 // brokerState is what one broker says for the overview.
@@ -32,8 +32,8 @@ type brokerState struct {
 	waits          admin.Waits // the partitions that cannot be served until absent replicas return
 }
 
-func (r *request) readOverview(ctx context.Context) (*overview, error) {
-	m, err := r.metadata(ctx)
+func (c clusterReader) readOverview(ctx context.Context) (*overview, error) {
+	m, err := c.metadata(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +41,7 @@ func (r *request) readOverview(ctx context.Context) (*overview, error) {
 	replicas := admin.ReplicaCounts(m)
 	sizes := &topicSizes{byTopic: map[string]int64{}}
 	replicaCount := func(id int32) int { return replicas[id] }
-	read := func(id int32) (brokerState, error) { return readBroker(ctx, r.client, id, sizes) }
+	read := func(id int32) (brokerState, error) { return readBroker(ctx, c.client, id, sizes) }
 	// A response grows with the broker's replicas. If they are many, AskInTurns asks only some brokers at a time.
 	states, errs := admin.AskInTurns(ctx, "asking brokers for the sizes of logs", ids, replicaCount, read)
 	o := &overview{Notes: allZooKeeperNotes(states)}

@@ -58,7 +58,7 @@ func showProblems(r *request) error {
 
 // readDiagnosis runs the checks that gracchus doctor runs.
 func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
-	meta, err := r.metadata(ctx)
+	meta, err := r.cluster().metadata(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -44,19 +44,19 @@ type queueList struct {
 const queuePatience = stepTimeout / 2
 
 // queues returns all share groups. The result is cached in the user's session for keepTime.
-func (r *request) queues() (*queueList, error) {
-	return r.session.queues.get(r.Context(), keepTime, r.readQueues)
+func (c clusterReader) queues(ctx context.Context) (*queueList, error) {
+	return c.session.queues.get(ctx, keepTime, c.readQueues)
 }
 
 // readQueues reads all share groups from the cluster. If some cannot be read, it returns the others with a note.
-func (r *request) readQueues(ctx context.Context) (*queueList, error) {
+func (c clusterReader) readQueues(ctx context.Context) (*queueList, error) {
 	asking, cancel := context.WithTimeout(ctx, queuePatience)
 	defer cancel()
-	listed, err := r.listGroups(asking)
+	listed, err := c.listGroups(asking)
 	if err != nil && len(listed) == 0 {
 		return nil, err
 	}
-	groups, failed := admin.DescribeQueues(ctx, r.client, listed)
+	groups, failed := admin.DescribeQueues(ctx, c.client, listed)
 	if err == nil && len(failed) > 0 {
 		err = failed[0].Err
 	}
@@ -64,7 +64,7 @@ func (r *request) readQueues(ctx context.Context) (*queueList, error) {
 	if err != nil {
 		l.Notes = append(l.Notes, "Some queues may be missing: "+explain(err)+".")
 	}
-	queues := admin.Queues(ctx, r.client, groups, queuePatience)
+	queues := admin.Queues(ctx, c.client, groups, queuePatience)
 	for _, q := range queues {
 		l.Rows = append(l.Rows, newQueueRow(q))
 	}
@@ -123,7 +123,7 @@ var queueOrders = map[string]order[queueRow]{
 }
 
 func showQueues(r *request) error {
-	all, err := r.queues()
+	all, err := r.cluster().queues(r.Context())
 	if err != nil {
 		return err
 	}

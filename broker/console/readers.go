@@ -74,11 +74,8 @@ func (r *request) groupsReading(topic string) readers {
 	var members *assignments
 	var waitErr error // readAssignments itself never fails, so this means that the wait for it has ended without a result
 	var reading sync.WaitGroup
-	reading.Go(func() {
-		cache := &r.session.assigned
-		members, waitErr = cache.getWithAdmission(r.Context(), r.memory.admit, keepTime, r.readAssignments)
-	})
-	list, err := r.groups()
+	reading.Go(func() { members, waitErr = r.cluster().assignments(r.Context()) })
+	list, err := r.cluster().groups(r.Context())
 	reading.Wait()
 	if err == nil {
 		err = waitErr
@@ -107,7 +104,7 @@ func (r *request) groupsReading(topic string) readers {
 
 // queuesReading returns a row for each queue that has partitions of a topic. The row's lag counts only these partitions.
 func (r *request) queuesReading(topic string) (found readers) {
-	list, err := r.queues()
+	list, err := r.cluster().queues(r.Context())
 	if err != nil {
 		return readers{Notes: []string{"The queues are missing: " + explain(err) + "."}}
 	}
@@ -131,11 +128,15 @@ type assignments struct {
 	err     error                     // why some groups are missing
 }
 
+func (c clusterReader) assignments(ctx context.Context) (*assignments, error) {
+	return c.session.assigned.getWithAdmission(ctx, c.memory.admit, keepTime, c.readAssignments)
+}
+
 // readAssignments asks for the assignments of all groups. It puts an error into the result, so that the groups that could be
 // read are still shown.
-func (r *request) readAssignments(ctx context.Context) (*assignments, error) {
-	listed, listErr := r.listGroups(ctx)
-	byTopic, err := admin.CountReaders(ctx, r.client, listed)
+func (c clusterReader) readAssignments(ctx context.Context) (*assignments, error) {
+	listed, listErr := c.listGroups(ctx)
+	byTopic, err := admin.CountReaders(ctx, c.client, listed)
 	if listErr != nil {
 		err = listErr
 	}

@@ -71,7 +71,7 @@ type relaysFound struct {
 // readRelays fails only if the metadata cannot be read. A later error goes into relaysFound.err, so that the page can show the
 // topics that were found.
 func readRelays(ctx context.Context, r *request) (relaysFound, error) {
-	meta, err := r.metadata(ctx)
+	meta, err := r.cluster().metadata(ctx)
 	if err != nil {
 		return relaysFound{}, err
 	}

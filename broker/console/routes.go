@@ -86,7 +86,7 @@ type request struct {
 	response http.ResponseWriter
 	layout   *layout
 	actions  *actions
-	rights   ownRights
+	rights   *ownRights
 	local    localSettings
 	memory   *memoryBudget
 	visitor  visitor

@@ -28,7 +28,7 @@ func showRules(r *request) error {
 	p.Rules, p.List = chooseUnsorted(r.URL.Path, r.URL.Query(), rules.Rules, func(rule *topicrules.Rule) string { return rule.Name })
 	p.Problems, _ = diagnose.Shorten(diagnose.BrokenRules(rules.Set))
 	if !rules.IsEmpty() {
-		live, err := r.liveBrokers(r.Context())
+		live, err := r.cluster().liveBrokers(r.Context())
 		if err != nil {
 			return err
 		}

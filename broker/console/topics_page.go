@@ -47,7 +47,7 @@ var topicOrders = map[string]order[topicSummary]{
 
 // showTopics shows one page of the list of topics. It reads offsets and tiered storage only for the topics on that page.
 func showTopics(r *request) error {
-	o, err := r.overview()
+	o, err := r.cluster().overview(r.Context())
 	if err != nil {
 		return err
 	}
