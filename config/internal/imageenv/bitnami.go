@@ -21,7 +21,7 @@ func (c *Container) prepareBitnami() error {
 	if !c.replacesBitnami {
 		return nil
 	}
-	if err := c.renameAliases(); err != nil {
+	if err := c.env.renameAliases(); err != nil {
 		return err
 	}
 	if err := c.findMountedFiles(); err != nil {
@@ -80,8 +80,8 @@ func (c *Container) checkAgainstMountedFile(found map[string]string) error {
 		return nil
 	}
 	for _, property := range slices.Sorted(maps.Keys(found)) {
-		inFile := c.has(property)
-		differs := c.value(property) != strings.TrimSpace(found[property])
+		inFile := c.Properties.has(property)
+		differs := c.Properties.value(property) != strings.TrimSpace(found[property])
 		concernsData := c.input.IsProperty(property) && dataWords().MatchString(property) // CheckUnknown judges the others
 		if differs && (inFile || concernsData) {
 			return fmt.Errorf("%s differs from %s in %s. Bitnami's image ignores variables beside this file: "+
@@ -94,12 +94,12 @@ func (c *Container) checkAgainstMountedFile(found map[string]string) error {
 // addBitnami adds the properties that Bitnami's scripts derive from their own variables.
 func (c *Container) addBitnami() error {
 	// A container that is only a KRaft controller runs no broker, and needs none of them.
-	if !c.replacesBitnami || strings.EqualFold(c.value("process.roles"), "controller") {
+	if !c.replacesBitnami || strings.EqualFold(c.Properties.value("process.roles"), "controller") {
 		return nil
 	}
 	const allow = "ALLOW_PLAINTEXT_LISTENER"
 	if forbidden := c.env[allow] != "" && !isYes(c.env[allow]); forbidden {
-		for _, l := range c.listeners() {
+		for _, l := range c.Properties.listeners() {
 			if l.protocol == "PLAINTEXT" {
 				return fmt.Errorf("the listener %s has neither TLS nor SASL, and %s forbids that", l.name, allow)
 			}

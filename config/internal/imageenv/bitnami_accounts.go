@@ -29,22 +29,22 @@ type accounts struct {
 }
 
 // hasClientVariable reports whether a variable gives the names or the passwords of the clients.
-func (c *Container) hasClientVariable() bool {
-	return c.env[clientUsersVar] != "" || c.env[clientPasswordsVar] != ""
+func (env environment) hasClientVariable() bool {
+	return env[clientUsersVar] != "" || env[clientPasswordsVar] != ""
 }
 
 // hasBrokerVariable reports whether a variable gives the name or the password of the inter-broker user.
-func (c *Container) hasBrokerVariable() bool {
-	return c.env[brokerUserVar] != "" || c.env[brokerPasswordVar] != ""
+func (env environment) hasBrokerVariable() bool {
+	return env[brokerUserVar] != "" || env[brokerPasswordVar] != ""
 }
 
 // readAccounts reads the users from the variables. If neither variable for clients is set, the clients depend on operatorHasModules.
 // If the operator has supplied JAAS login modules, which can list users themselves, a.clients is empty. Otherwise it has defaultUser.
-func (c *Container) readAccounts(operatorHasModules bool) (a accounts, err error) {
-	if c.hasClientVariable() || !operatorHasModules {
+func (env environment) readAccounts(operatorHasModules bool) (a accounts, err error) {
+	if env.hasClientVariable() || !operatorHasModules {
 		const separators = ",; \t\n"
-		names := splitAtAny(cmp.Or(c.env[clientUsersVar], defaultUser.Name), separators)
-		passwords := splitAtAny(cmp.Or(c.env[clientPasswordsVar], defaultUser.Password), separators)
+		names := splitAtAny(cmp.Or(env[clientUsersVar], defaultUser.Name), separators)
+		passwords := splitAtAny(cmp.Or(env[clientPasswordsVar], defaultUser.Password), separators)
 		if len(names) != len(passwords) {
 			return a, fmt.Errorf("%s has %d users, and %s has %d passwords: commas, semicolons and spaces separate them",
 				clientUsersVar, len(names), clientPasswordsVar, len(passwords))
@@ -52,9 +52,9 @@ func (c *Container) readAccounts(operatorHasModules bool) (a accounts, err error
 		for i, name := range names {
 			a.clients = append(a.clients, User{name, passwords[i]})
 		}
-		a.clientsHaveDefaultPassword = c.env[clientPasswordsVar] == ""
+		a.clientsHaveDefaultPassword = env[clientPasswordsVar] == ""
 	}
-	a.broker = User{cmp.Or(c.env[brokerUserVar], defaultUser.Name), c.env[brokerPasswordVar]}
+	a.broker = User{cmp.Or(env[brokerUserVar], defaultUser.Name), env[brokerPasswordVar]}
 	if a.broker.Password == "" {
 		// If the broker's user is also a client, it keeps the client's password.
 		if i := slices.IndexFunc(a.clients, func(u User) bool { return u.Name == a.broker.Name }); i >= 0 {

@@ -16,15 +16,15 @@ const clientAuthProperty = "ssl.client.auth"
 
 // addClientAuth decides which listeners ask for client certificates. In Bitnami's image, they do by default.
 func (c *Container) addClientAuth() error {
-	listeners := c.tlsListeners()
+	listeners := c.Properties.tlsListeners()
 	if err := c.addPerListenerClientAuth(listeners); err != nil {
 		return err
 	}
 	return c.addGeneralClientAuth(listeners)
 }
 
-func (c *Container) tlsListeners() []listener {
-	return slices.DeleteFunc(c.listeners(), func(l listener) bool { return !l.hasTLS() })
+func (props propertyMap) tlsListeners() []listener {
+	return slices.DeleteFunc(props.listeners(), func(l listener) bool { return !l.hasTLS() })
 }
 
 // listenerClientAuth matches the variables that set clientAuthProperty for one listener: KAFKA_TLS_<LISTENER>_CLIENT_AUTH, with the
@@ -35,14 +35,14 @@ var listenerClientAuth = lazyregexp.New(`^KAFKA_TLS_(?:(\w+)_CLIENT_AUTH|INTER_B
 func (c *Container) addPerListenerClientAuth(listeners []listener) error {
 	for _, variable := range slices.Sorted(maps.Keys(c.env)) {
 		m := listenerClientAuth().FindStringSubmatch(variable)
-		if m == nil || c.env[variable] == "" || slices.Contains(c.controllerNames(), m[1]) {
+		if m == nil || c.env[variable] == "" || slices.Contains(c.Properties.controllerNames(), m[1]) {
 			continue
 		}
-		value, err := c.choice(variable, "required", "requested", "none")
+		value, err := c.env.choice(variable, "required", "requested", "none")
 		if err != nil {
 			return err
 		}
-		name := cmp.Or(m[1], c.interBroker()) // an empty submatch stands for the inter-broker listener
+		name := cmp.Or(m[1], c.Properties.interBroker()) // an empty submatch stands for the inter-broker listener
 		i := slices.IndexFunc(listeners, func(l listener) bool { return l.name == name })
 		if i < 0 {
 			if value == "required" {
@@ -61,7 +61,7 @@ func (c *Container) addPerListenerClientAuth(listeners []listener) error {
 // addGeneralClientAuth applies the variable for all listeners, or its default. listeners are those with TLS.
 func (c *Container) addGeneralClientAuth(listeners []listener) error {
 	const general = "KAFKA_TLS_CLIENT_AUTH"
-	value, err := c.choice(general, "required", "requested", "none") // the first is the default
+	value, err := c.env.choice(general, "required", "requested", "none") // the first is the default
 	if err != nil {
 		return err
 	}
@@ -74,13 +74,13 @@ func (c *Container) addGeneralClientAuth(listeners []listener) error {
 	}
 	if c.env[general] == "" {
 		if c.takesDefaultClientAuth() {
-			c.fill(clientAuthProperty, value)
+			c.Properties.fill(clientAuthProperty, value)
 		}
 		return nil
 	}
 	for _, l := range listeners {
 		// Kafka applies ssl.client.auth only to listeners without SASL. A listener with SASL needs a property of its own.
-		if own := l.property(clientAuthProperty); l.hasSASL() && value == "required" && !c.has(own) {
+		if own := l.property(clientAuthProperty); l.hasSASL() && value == "required" && !c.Properties.has(own) {
 			c.Properties[own] = value
 			c.Note("listener %s requires client certificates besides SASL, because %s=required. "+
 				"KAFKA_TLS_%[1]s_CLIENT_AUTH=none switches that off", l.name, general)

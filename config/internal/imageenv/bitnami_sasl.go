@@ -31,16 +31,16 @@ type userPlan struct {
 
 // addUsers sets the login modules of the listeners with SASL, and the users for SCRAM.
 func (c *Container) addUsers() error {
-	listeners := slices.DeleteFunc(c.listeners(), func(l listener) bool { return !l.hasSASL() })
+	listeners := slices.DeleteFunc(c.Properties.listeners(), func(l listener) bool { return !l.hasSASL() })
 	if len(listeners) == 0 {
-		if c.hasClientVariable() {
+		if c.env.hasClientVariable() {
 			return fmt.Errorf("%s is set, but no listener uses SASL: give one the protocol SASL_PLAINTEXT or SASL_SSL, "+
 				"or remove the users and their passwords", clientUsersVar)
 		}
 		return nil
 	}
 	// Enable Bitnami's default mechanisms, unless the operator has chosen some, or has mounted a server.properties.
-	if c.mountedPropertiesFile == "" && c.value(mechanismsProperty) == "" {
+	if c.mountedPropertiesFile == "" && c.Properties.value(mechanismsProperty) == "" {
 		c.Properties[mechanismsProperty] = "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"
 	}
 	plan, err := c.planUsers()
@@ -48,7 +48,8 @@ func (c *Container) addUsers() error {
 		return err
 	}
 	for _, l := range listeners {
-		mechanisms := cmp.Or(c.value(l.property(mechanismsProperty)), c.value(mechanismsProperty)) // the listener's own list wins
+		own := c.Properties.value(l.property(mechanismsProperty))
+		mechanisms := cmp.Or(own, c.Properties.value(mechanismsProperty))
 		for _, mechanism := range splitList(mechanisms) {
 			if err := c.addMechanismUsers(plan, l, mechanism); err != nil {
 				return err
@@ -69,8 +70,8 @@ func (c *Container) planUsers() (*userPlan, error) {
 	}
 	// The operator can supply modules in a file: a JAAS file that the Java options name, or a mounted server.properties.
 	hasFile := javaOptions.Properties[jvm.LoginFile] != "" || c.mountedPropertiesFile != ""
-	omitDefaultClient := hasFile || c.hasJAASProperty() // Bitnami's default client is only for an operator who supplies no module
-	a, err := c.readAccounts(omitDefaultClient)
+	omitDefaultClient := hasFile || c.Properties.hasJAASProperty() // Bitnami's default client is only for an operator who supplies no module
+	a, err := c.env.readAccounts(omitDefaultClient)
 	if err != nil {
 		return nil, err
 	}
@@ -78,8 +79,8 @@ func (c *Container) planUsers() (*userPlan, error) {
 }
 
 // hasJAASProperty reports whether a property supplies the login module for some mechanism of some listener.
-func (c *Container) hasJAASProperty() bool {
-	for property := range c.Properties {
+func (props propertyMap) hasJAASProperty() bool {
+	for property := range props {
 		if strings.HasSuffix(property, "."+jaasProperty) {
 			return true
 		}
@@ -96,7 +97,7 @@ func (c *Container) takesModulesFromFile(hasFile bool) bool {
 	switch {
 	case c.mounted(jaasFile) != "":
 		return true
-	case c.hasClientVariable() || c.hasBrokerVariable():
+	case c.env.hasClientVariable() || c.env.hasBrokerVariable():
 		return false
 	}
 	return hasFile
@@ -110,7 +111,7 @@ func (c *Container) addMechanismUsers(plan *userPlan, l listener, mechanism stri
 	}
 	login := saslLogin{isSCRAM: isSCRAM, includesBroker: c.isForBrokers(l, mechanism)}
 	property := l.property(strings.ToLower(mechanism) + "." + jaasProperty)
-	mustGenerateModule := !plan.modulesAreInFile && !c.has(property)
+	mustGenerateModule := !plan.modulesAreInFile && !c.Properties.has(property)
 	switch {
 	case mustGenerateModule:
 		if err := c.setLoginModule(property, plan.accounts.loginModule(login)); err != nil {
@@ -120,7 +121,7 @@ func (c *Container) addMechanismUsers(plan *userPlan, l listener, mechanism stri
 	case isSCRAM:
 		// Unlike a module for PLAIN, the operator's module for SCRAM lists no users, so they are still added. That includes the
 		// inter-broker user only if the operator has chosen it.
-		hasChosenBrokerUser := c.hasBrokerVariable() && !plan.accounts.brokerHasDefaultPassword
+		hasChosenBrokerUser := c.env.hasBrokerVariable() && !plan.accounts.brokerHasDefaultPassword
 		login.includesBroker = login.includesBroker && hasChosenBrokerUser
 		plan.acceptUsers(login)
 	}
@@ -139,17 +140,17 @@ func (p *userPlan) acceptUsers(login saslLogin) {
 // listener must be the inter-broker listener. The mechanism must be the inter-broker mechanism, or else
 // PLAIN if a variable sets that user's name or password.
 func (c *Container) isForBrokers(l listener, mechanism string) bool {
-	if l.name != c.interBroker() {
+	if l.name != c.Properties.interBroker() {
 		return false
 	}
-	return mechanism == c.value("sasl.mechanism.inter.broker.protocol") || (mechanism == "PLAIN" && c.hasBrokerVariable())
+	return mechanism == c.Properties.value("sasl.mechanism.inter.broker.protocol") || (mechanism == "PLAIN" && c.env.hasBrokerVariable())
 }
 
 // checkUsers returns an error if the variables name clients, but no listener accepts them. It warns of default passwords in use.
 func (c *Container) checkUsers(plan *userPlan) error {
 	a := plan.accounts
 	switch {
-	case c.hasClientVariable() && !plan.acceptsClients:
+	case c.env.hasClientVariable() && !plan.acceptsClients:
 		return fmt.Errorf("%s has no effect, because no listener uses SCRAM, or PLAIN without a login module of your own: "+
 			"remove the users and their passwords", clientUsersVar)
 	case plan.acceptsClients && a.clientsHaveDefaultPassword:

@@ -13,11 +13,11 @@ import (
 // addStores sets the key store and the trust store of the listeners to the files in Bitnami's folder certs.
 // It fails if a listener then lacks a store that it needs.
 func (c *Container) addStores() error {
-	format, err := c.choice("KAFKA_TLS_TYPE", "JKS", "PEM") // the first is the default
+	format, err := c.env.choice("KAFKA_TLS_TYPE", "JKS", "PEM") // the first is the default
 	if err != nil {
 		return err
 	}
-	listeners := c.tlsListeners()
+	listeners := c.Properties.tlsListeners()
 	if len(listeners) == 0 {
 		return nil
 	}
@@ -27,7 +27,7 @@ func (c *Container) addStores() error {
 	}
 	trustStorePath := c.addTrustStore(format)
 	for _, l := range listeners {
-		if err := c.checkStores(l, keyStorePath, trustStorePath); err != nil {
+		if err := c.Properties.checkStores(l, keyStorePath, trustStorePath); err != nil {
 			return err
 		}
 	}
@@ -38,15 +38,15 @@ func (c *Container) addStores() error {
 // even if the file is missing, so that an error can say where to mount it.
 func (c *Container) addKeyStore(format string) (path string, err error) {
 	path = c.certificateFile("kafka.keystore", format)
-	hasKeyStore := c.has("ssl.keystore.location") || c.has("ssl.keystore.key")
+	hasKeyStore := c.Properties.has("ssl.keystore.location") || c.Properties.has("ssl.keystore.key")
 	if hasKeyStore || !exists(path) {
 		return path, nil
 	}
 	if format == "PEM" {
-		c.fill("ssl.keystore.type", format)
+		c.Properties.fill("ssl.keystore.type", format)
 		return path, c.fillKeyPair("ssl.keystore", "kafka.keystore")
 	}
-	c.fill("ssl.keystore.location", path)
+	c.Properties.fill("ssl.keystore.location", path)
 	return path, nil
 }
 
@@ -54,25 +54,25 @@ func (c *Container) addKeyStore(format string) (path string, err error) {
 func (c *Container) addTrustStore(format string) (path string) {
 	namedPath := c.env["KAFKA_TLS_TRUSTSTORE_FILE"]
 	path = cmp.Or(namedPath, c.certificateFile("kafka.truststore", format))
-	hasTrustStore := c.has("ssl.truststore.location") || c.has("ssl.truststore.certificates")
+	hasTrustStore := c.Properties.has("ssl.truststore.location") || c.Properties.has("ssl.truststore.certificates")
 	if !hasTrustStore && (exists(path) || namedPath != "") {
-		c.fill("ssl.truststore.location", path)
+		c.Properties.fill("ssl.truststore.location", path)
 	}
 	return path
 }
 
 // checkStores checks that a listener has the stores that it needs, from the general properties or from its own. The errors tell
 // the operator to mount a missing store at the given path.
-func (c *Container) checkStores(l listener, keyStorePath, trustStorePath string) error {
+func (props propertyMap) checkStores(l listener, keyStorePath, trustStorePath string) error {
 	hasAny := func(properties ...string) bool {
-		return slices.ContainsFunc(properties, func(p string) bool { return c.has(p) || c.has(l.property(p)) })
+		return slices.ContainsFunc(properties, func(p string) bool { return props.has(p) || props.has(l.property(p)) })
 	}
 	if !hasAny("ssl.keystore.location", "ssl.keystore.key") {
 		return fmt.Errorf("listener %s uses TLS and has no key store: mount it at %s", l.name, keyStorePath)
 	}
-	auth := c.value(l.property(clientAuthProperty))
+	auth := props.value(l.property(clientAuthProperty))
 	if !l.hasSASL() { // only then does the general property apply
-		auth = cmp.Or(auth, c.value(clientAuthProperty))
+		auth = cmp.Or(auth, props.value(clientAuthProperty))
 	}
 	// Without a trust store, every client with a certificate of a public CA would be accepted.
 	if auth != "" && auth != "none" && !hasAny("ssl.truststore.location", "ssl.truststore.certificates") {
@@ -88,10 +88,10 @@ func (c *Container) addTypesAndPasswords(format string) error {
 	passwordProperties := []string{"ssl.key.password"}
 	for _, store := range []string{"ssl.keystore", "ssl.truststore"} {
 		switch {
-		case !c.has(store + ".location"): // it is no file
+		case !c.Properties.has(store + ".location"): // it is no file
 		case format == "PEM":
-			c.fill(store+".type", format)
-		case strings.EqualFold(c.value(store+".type"), "PEM"): // the operator has chosen PEM for this store alone
+			c.Properties.fill(store+".type", format)
+		case strings.EqualFold(c.Properties.value(store+".type"), "PEM"): // the operator has chosen PEM for this store alone
 		default:
 			passwordProperties = append(passwordProperties, store+".password")
 		}
@@ -114,7 +114,7 @@ func (c *Container) fillKeyPair(prefix, name string) error {
 		if err != nil {
 			return fmt.Errorf("a key store in PEM needs a .pem and a .key file: %w", err)
 		}
-		c.fill(property, text)
+		c.Properties.fill(property, text)
 	}
 	return nil
 }

@@ -37,15 +37,15 @@ var bitnamiAliases = map[string]string{
 }
 
 // renameAliases gives the variables with older names their present ones.
-func (c *Container) renameAliases() error {
+func (env environment) renameAliases() error {
 	for _, oldName := range slices.Sorted(maps.Keys(bitnamiAliases)) {
-		if value, ok := c.env[oldName]; ok {
+		if value, ok := env[oldName]; ok {
 			newName := bitnamiAliases[oldName]
-			if other := c.env[newName]; other != "" && other != value {
+			if other := env[newName]; other != "" && other != value {
 				return fmt.Errorf("%s and %s are two names of one setting, and have different values: remove one of them", oldName, newName)
 			}
-			c.env[newName] = value
-			delete(c.env, oldName)
+			env[newName] = value
+			delete(env, oldName)
 		}
 	}
 	return nil
@@ -54,26 +54,26 @@ func (c *Container) renameAliases() error {
 // readFileVariables replaces NAME_FILE by NAME with the content of that file, as Bitnami's image
 // does for secrets. An unreadable file is an error here, whereas that image goes on with its
 // default password.
-func (c *Container) readFileVariables() error {
-	for _, variable := range slices.Sorted(maps.Keys(c.env)) {
+func (env environment) readFileVariables(isProperty func(string) bool) error {
+	for _, variable := range slices.Sorted(maps.Keys(env)) {
 		base, ok := strings.CutSuffix(variable, "_FILE")
 		if !ok {
 			continue
 		}
 		// Only known variables are replaced, because other names may end in _FILE too, as KAFKA_TLS_TRUSTSTORE_FILE does.
 		configuresJava := slices.Contains(javaVariables, base) || base == jvm.Variable
-		known := isBitnamiOption(base) || configuresJava || base == "KAFKA_KRAFT_CLUSTER_ID" || c.input.IsProperty(propertyOf(base))
+		known := isBitnamiOption(base) || configuresJava || base == "KAFKA_KRAFT_CLUSTER_ID" || isProperty(propertyOf(base))
 		if !known {
 			continue
 		}
-		if file := c.env[variable]; file != "" {
+		if file := env[variable]; file != "" {
 			text, err := readText(file)
 			if err != nil {
 				return fmt.Errorf("%s: %w", variable, err)
 			}
-			c.env[base] = text
+			env[base] = text
 		}
-		delete(c.env, variable)
+		delete(env, variable)
 	}
 	return nil
 }
@@ -92,8 +92,8 @@ func (c *Container) readExtraFlags() error {
 }
 
 // choice returns the value of a variable that must be one of values. The first of them is the default.
-func (c *Container) choice(variable string, values ...string) (string, error) {
-	value := cmp.Or(c.env[variable], values[0])
+func (env environment) choice(variable string, values ...string) (string, error) {
+	value := cmp.Or(env[variable], values[0])
 	if !slices.Contains(values, value) {
 		return "", fmt.Errorf("%s: %q is not accepted here; it takes %s", variable, value, strings.Join(values, ", "))
 	}
@@ -110,7 +110,7 @@ func (c *Container) fillFrom(variable string, properties ...string) error {
 	// All the properties get the same value, so it is enough to parse the text for the first property.
 	value, err := c.valueAsKafkaReads(variable, properties[0], c.env[variable])
 	for _, property := range properties {
-		c.fill(property, value)
+		c.Properties.fill(property, value)
 	}
 	return err
 }

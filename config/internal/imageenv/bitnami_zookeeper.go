@@ -16,7 +16,7 @@ const (
 
 // addZooKeeperAccess sets TLS and authentication for the connection to ZooKeeper.
 func (c *Container) addZooKeeperAccess() error {
-	protocol, err := c.choice(zooKeeperProtocol, "PLAINTEXT", "SASL", "SSL", "SASL_SSL")
+	protocol, err := c.env.choice(zooKeeperProtocol, "PLAINTEXT", "SASL", "SSL", "SASL_SSL")
 	if err != nil {
 		return err
 	}
@@ -24,7 +24,7 @@ func (c *Container) addZooKeeperAccess() error {
 	hasUser := user != User{}
 	sasl := strings.HasPrefix(protocol, "SASL")
 	tls := strings.HasSuffix(protocol, "SSL")
-	switch connect := c.value("zookeeper.connect"); {
+	switch connect := c.Properties.value("zookeeper.connect"); {
 	case !sasl && !tls && !hasUser:
 		return nil
 	case connect == "" || connect == "embedded":
@@ -46,7 +46,7 @@ func (c *Container) addZooKeeperAccess() error {
 }
 
 func (c *Container) addZooKeeperTLS() error {
-	format, err := c.choice("KAFKA_ZOOKEEPER_TLS_TYPE", "JKS", "PEM")
+	format, err := c.env.choice("KAFKA_ZOOKEEPER_TLS_TYPE", "JKS", "PEM")
 	if err != nil {
 		return err
 	}
@@ -55,12 +55,12 @@ func (c *Container) addZooKeeperTLS() error {
 	}
 	const trustStore, keyStore = "zookeeper.ssl.truststore.location", "zookeeper.ssl.keystore.location"
 	trusted := cmp.Or(c.env["KAFKA_ZOOKEEPER_TLS_TRUSTSTORE_FILE"], c.certificateFile("zookeeper.truststore", format))
-	if !c.has(trustStore) && !exists(trusted) {
+	if !c.Properties.has(trustStore) && !exists(trusted) {
 		return fmt.Errorf("%s asks for TLS, and there is no trust store for ZooKeeper: mount it at %s", zooKeeperProtocol, trusted)
 	}
-	c.fill(trustStore, trusted)
+	c.Properties.fill(trustStore, trusted)
 	switch keys := c.certificateFile("zookeeper.keystore", format); {
-	case c.has(keyStore): // the operator has set a key store
+	case c.Properties.has(keyStore): // the operator has set a key store
 	case !exists(keys): // a client needs no key store
 	case format == "PEM": // the key and the certificate are two files
 		// Read zookeeper.keystore.key and zookeeper.keystore.pem into the two properties with this prefix.
@@ -68,12 +68,12 @@ func (c *Container) addZooKeeperTLS() error {
 			return err
 		}
 	default:
-		c.fill(keyStore, keys)
+		c.Properties.fill(keyStore, keys)
 	}
 	const verify = "KAFKA_ZOOKEEPER_TLS_VERIFY_HOSTNAME"
 	switch value := strings.ToLower(c.env[verify]); {
 	case value == "0" || value == "no" || value == "false":
-		c.fill("zookeeper.ssl.endpoint.identification.algorithm", "") // an empty value turns the check of the host name off
+		c.Properties.fill("zookeeper.ssl.endpoint.identification.algorithm", "") // an empty value turns the check of the host name off
 	case value != "" && !isYes(value):
 		return fmt.Errorf("%s: %q is not accepted here; it takes true or false", verify, c.env[verify])
 	}

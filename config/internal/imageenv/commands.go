@@ -23,48 +23,48 @@ var commands = []struct {
 	{variable: "KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND", property: "controller.quorum.voters", wins: true},
 }
 
-// runCommands replaces the variables that have commands by variables with their output.
-func (c *Container) runCommands() error {
+// runCommands replaces the variables that have commands by variables with their output. The commands run in environ.
+func (env environment) runCommands(environ []string) error {
 	for _, command := range commands {
 		suffix := strings.ToUpper(strings.ReplaceAll(command.property, ".", "_"))
 		plain, prefixed := "KAFKA_"+suffix, "KAFKA_CFG_"+suffix
-		hasCommand := c.env[command.variable] != ""
-		hasValue := c.env[plain] != ""
+		hasCommand := env[command.variable] != ""
+		hasValue := env[plain] != ""
 		if hasCommand && (command.wins || !hasValue) {
-			output, err := c.run(command.variable)
+			output, err := env.run(command.variable, environ)
 			if err != nil {
 				return err
 			}
-			delete(c.env, prefixed) // the other name of the same property must not compete with the output
-			c.env[plain] = output
+			delete(env, prefixed) // the other name of the same property must not compete with the output
+			env[plain] = output
 		}
-		delete(c.env, command.variable)
+		delete(env, command.variable)
 	}
 	// The output of these two replaces _{HOSTNAME_COMMAND} and _{PORT_COMMAND} in other variables.
 	for _, variable := range []string{"HOSTNAME_COMMAND", "PORT_COMMAND"} {
-		if c.env[variable] == "" {
+		if env[variable] == "" {
 			continue
 		}
-		output, err := c.run(variable)
+		output, err := env.run(variable, environ)
 		if err != nil {
 			return err
 		}
-		for name, value := range c.env {
-			c.env[name] = strings.ReplaceAll(value, "_{"+variable+"}", output)
+		for name, value := range env {
+			env[name] = strings.ReplaceAll(value, "_{"+variable+"}", output)
 		}
 		// If nothing else says under which name clients reach the broker, advertise the host name that was printed.
-		hasAddress := c.env["KAFKA_ADVERTISED_HOST_NAME"] != "" || c.env["KAFKA_LISTENERS"] != ""
+		hasAddress := env["KAFKA_ADVERTISED_HOST_NAME"] != "" || env["KAFKA_LISTENERS"] != ""
 		if variable == "HOSTNAME_COMMAND" && !hasAddress {
-			c.env["KAFKA_ADVERTISED_HOST_NAME"] = output
+			env["KAFKA_ADVERTISED_HOST_NAME"] = output
 		}
 	}
 	return nil
 }
 
 // run returns what the command in a variable prints.
-func (c *Container) run(variable string) (string, error) {
-	cmd := exec.Command("bash", "-c", c.env[variable])
-	cmd.Env = c.input.Environ
+func (env environment) run(variable string, environ []string) (string, error) {
+	cmd := exec.Command("bash", "-c", env[variable])
+	cmd.Env = environ
 	cmd.Stderr = os.Stderr
 	printed, err := cmd.Output()
 	if err != nil {

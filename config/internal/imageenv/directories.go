@@ -28,11 +28,11 @@ var apacheData = []string{"/tmp/kraft-combined-logs", "/tmp/kafka-logs"}
 // Directories returns the log directories. If the operator has named none, it sets log.dirs to the default
 // of the image that the container was set up for: the one that has data, or else the one on a volume.
 func (c *Container) Directories() ([]string, error) {
-	if c.has("log.dirs") {
-		return directoriesIn(c.value("log.dirs")), nil
+	if c.Properties.has("log.dirs") {
+		return directoriesIn(c.Properties.value("log.dirs")), nil
 	}
 	onVolumes, withData := c.defaultDirectories()
-	if named := directoriesIn(c.value("log.dir")); len(named) > 0 {
+	if named := directoriesIn(c.Properties.value("log.dir")); len(named) > 0 {
 		// Only Apache's image obeys an environment variable for log.dir. The other images set log.dirs, which overrides log.dir.
 		// So the variable may have had no effect so far, and the data may be in a default directory. Obeying the variable now
 		// would start an empty broker beside that data.

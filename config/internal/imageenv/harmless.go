@@ -13,10 +13,10 @@ import (
 // "data" are common in those. This file decides which unknown variables with such words are harmless. That is so if a variable is not
 // meant for the broker, or if it asks for nothing that the broker does not do anyway.
 
-// isSafeToIgnore reports whether an unknown property is harmless. inEffect has the values of the known properties.
-func (c *Container) isSafeToIgnore(property string, inEffect map[string]string) bool {
-	isForOthers := isForAnotherProgram(property) || c.namesTopicOrGroup(property)
-	changesNothing := c.value(property) == "" || c.isTrueAlready(property, inEffect) || c.isForSecurityThatIsOff(property)
+// isSafeToIgnore reports whether an unknown property is harmless.
+func (j unknownJudge) isSafeToIgnore(property string) bool {
+	isForOthers := isForAnotherProgram(property) || j.namesTopicOrGroup(property)
+	changesNothing := j.props.value(property) == "" || j.isTrueAlready(property) || j.isForSecurityThatIsOff(property)
 	return isForOthers || changesNothing
 }
 
@@ -46,15 +46,15 @@ var (
 // namesTopicOrGroup reports whether a property gives an application the name of a topic, a group or the like, as
 // topic.user.events=signups does. It must not look like a setting of these things, as topic.cleanup.policy=compact does. So a technical
 // word such as "cleanup" counts as a part of the name only if the value has it too: topic.cleanup=cleanup-jobs.
-func (c *Container) namesTopicOrGroup(property string) bool {
-	value := strings.ToLower(c.value(property))
+func (j unknownJudge) namesTopicOrGroup(property string) bool {
+	value := strings.ToLower(j.props.value(property))
 	if !namedThing().MatchString(property) || !listOfNames().MatchString(value) || settingValue().MatchString(value) {
 		return false
 	}
 	words := strings.Split(property, ".")
 	for i, word := range words {
 		isTechnical := concernsSecurityOrData(word) && !everydayWord().MatchString(word)
-		beginsSetting := c.input.IsProperty(strings.Join(words[i:], ".")) // as in topic.super.users
+		beginsSetting := j.isProperty(strings.Join(words[i:], ".")) // as in topic.super.users
 		if beginsSetting || (isTechnical && !strings.Contains(value, word)) {
 			return false
 		}
@@ -64,17 +64,17 @@ func (c *Container) namesTopicOrGroup(property string) bool {
 
 // isTrueAlready reports whether the broker does what a property asks for. For example, cleanup.policy=delete is the name of a topic's
 // property, and every new topic has this value unless log.cleanup.policy has another.
-func (c *Container) isTrueAlready(property string, inEffect map[string]string) bool {
-	value := c.value(property)
+func (j unknownJudge) isTrueAlready(property string) bool {
+	value := j.props.value(property)
 	switch {
 	case strings.HasSuffix(property, "replication.factor") && value == "1":
 		return true // it asks for no redundancy, so none is lost
 	case property == "zookeeper.sasl.enabled", property == "zookeeper.sasl.client":
 		return strings.EqualFold(value, "false")
 	case property == clientProtocol:
-		return slices.ContainsFunc(c.listeners(), func(l listener) bool { return strings.EqualFold(l.protocol, value) })
+		return slices.ContainsFunc(j.props.listeners(), func(l listener) bool { return strings.EqualFold(l.protocol, value) })
 	}
-	for known, actual := range inEffect {
+	for known, actual := range j.inEffect {
 		if actual == value && properties.Alike(withoutScope(property), withoutScope(known)) {
 			return true
 		}
@@ -111,23 +111,23 @@ var securityFeatures = []struct {
 
 // isForSecurityThatIsOff reports whether a property is about TLS or SASL, and the variables say that this feature is off, as
 // ssl.enabled=false and security.protocol=PLAINTEXT do. No listener may use the feature. So nobody counts on a protection that is missing.
-func (c *Container) isForSecurityThatIsOff(property string) bool {
+func (j unknownJudge) isForSecurityThatIsOff(property string) bool {
 	for _, feature := range securityFeatures {
 		if !feature.switches().MatchString(property) && !feature.details().MatchString(property) {
 			continue
 		}
-		protocol := strings.ToUpper(c.value(clientProtocol))
+		protocol := strings.ToUpper(j.props.value(clientProtocol))
 		isOff := protocol != "" && !feature.isUsedBy(listener{protocol: protocol})
-		for name := range c.sources {
+		for name := range j.sources {
 			if !feature.switches().MatchString(name) {
 				continue
 			}
-			if !slices.Contains([]string{"", "false", "no", "off", "0"}, strings.ToLower(c.value(name))) {
+			if !slices.Contains([]string{"", "false", "no", "off", "0"}, strings.ToLower(j.props.value(name))) {
 				return false
 			}
 			isOff = true
 		}
-		return isOff && !slices.ContainsFunc(c.listeners(), feature.isUsedBy)
+		return isOff && !slices.ContainsFunc(j.props.listeners(), feature.isUsedBy)
 	}
 	return false
 }

@@ -25,10 +25,19 @@ func concernsSecurityOrData(property string) bool {
 	return securityWords().MatchString(property) || dataWords().MatchString(property)
 }
 
+// unknownJudge decides whether the broker can ignore a property that it does not know.
+type unknownJudge struct {
+	props      propertyMap
+	sources    map[string]string // by property: the variable that has set it
+	inEffect   map[string]string // the values of the known properties
+	isProperty func(name string) bool
+	nearest    func(misspelt string) string
+}
+
 // isRiskyTypo reports whether an unknown property is nearly one about security or data, and asks for another value than that has.
-func (c *Container) isRiskyTypo(property string, inEffect map[string]string) bool {
-	meant, value := c.input.Nearest(property), c.value(property)
-	if value == inEffect[meant] {
+func (j unknownJudge) isRiskyTypo(property string) bool {
+	meant, value := j.nearest(property), j.props.value(property)
+	if value == j.inEffect[meant] {
 		return false
 	}
 	switch meant {
@@ -43,10 +52,13 @@ func (c *Container) isRiskyTypo(property string, inEffect map[string]string) boo
 // CheckUnknown gets the properties that the broker does not know. It returns an error if a variable has set one of them that seems to
 // concern security or data, unless it is safe to ignore. inEffect has the values of the broker's properties, and of a new topic's.
 func (c *Container) CheckUnknown(properties []string, inEffect map[string]string) error {
+	judge := unknownJudge{
+		props: c.Properties, sources: c.sources, inEffect: inEffect, isProperty: c.input.IsProperty, nearest: c.input.Nearest,
+	}
 	var variables []string
 	for _, p := range properties {
-		isSuspect := concernsSecurityOrData(p) || c.isRiskyTypo(p, inEffect)
-		if variable := c.sources[p]; variable != "" && isSuspect && !c.isSafeToIgnore(p, inEffect) {
+		isSuspect := concernsSecurityOrData(p) || judge.isRiskyTypo(p)
+		if variable := c.sources[p]; variable != "" && isSuspect && !judge.isSafeToIgnore(p) {
 			variables = append(variables, variable)
 		}
 	}
@@ -60,7 +72,7 @@ func (c *Container) CheckUnknown(properties []string, inEffect map[string]string
 // checkListenerVariables returns an error if a variable about security is for a listener that does not exist, for example
 // because its name is misspelt.
 func (c *Container) checkListenerVariables() error {
-	names := slices.Concat(slices.Collect(maps.Keys(c.protocols())), c.controllerNames())
+	names := slices.Concat(slices.Collect(maps.Keys(c.Properties.protocols())), c.Properties.controllerNames())
 	for _, property := range slices.Sorted(maps.Keys(c.sources)) {
 		rest, ok := strings.CutPrefix(property, listenerPrefix) // as in listener.name.<listener>.ssl.client.auth
 		listener, _, _ := strings.Cut(rest, ".")

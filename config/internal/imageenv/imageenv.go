@@ -29,14 +29,14 @@ type Input struct {
 
 // Container has the settings that follow from an Input.
 type Container struct {
-	Properties map[string]string
+	Properties propertyMap
 	Overrides  []string // name=value, from KAFKA_EXTRA_FLAGS
 	// ZooKeeperUser is the broker's login at ZooKeeper, unless a JAAS file has another one. It may be nil.
 	ZooKeeperUser   *User
 	Notes, Warnings []string // lines for the broker's log
 
 	input   Input
-	env     map[string]string // the variables
+	env     environment
 	sources map[string]string // by property: the variable that has set it
 	mounts  mounts.Table      // the container's mounts, which show its volumes
 
@@ -47,13 +47,16 @@ type Container struct {
 	sampleDefaults bool
 }
 
+// environment has the variables of a container, by name. Its methods resolve their files, commands and older names.
+type environment map[string]string
+
 // User is a name with its password.
 type User struct{ Name, Password string }
 
 // Read reads the variables and the files of a container. It runs the commands in variables such as
 // KAFKA_BROKER_ID_COMMAND.
 func Read(in Input) (*Container, error) {
-	c := &Container{Properties: map[string]string{}, input: in, env: map[string]string{}, sources: map[string]string{}}
+	c := &Container{Properties: propertyMap{}, input: in, env: environment{}, sources: map[string]string{}}
 	c.mounts = mounts.Read(c.path(mounts.OwnFile))
 	// Kubernetes sets variables for each Service, such as KAFKA_PORT. These "service links" are no settings.
 	for _, variable := range in.Environ {
@@ -63,9 +66,9 @@ func Read(in Input) (*Container, error) {
 		}
 	}
 	steps := []func() error{
-		c.readFileVariables,
+		func() error { return c.env.readFileVariables(in.IsProperty) },
 		c.refuseScripts, // fails if the image would run scripts of the operator
-		c.runCommands,
+		func() error { return c.env.runCommands(in.Environ) },
 		c.prepareBitnami, // finds Bitnami's mounted files, and renames its older variables
 		c.readFile,
 		c.addVariables,           // the variables that stand for one property each
@@ -105,25 +108,28 @@ func (c *Container) readFile() (err error) {
 	return err
 }
 
+// propertyMap has the properties of the broker, by name. Its methods say what follows from them, such as the listeners.
+type propertyMap map[string]string
+
 // value returns a property without the white space around it.
-func (c *Container) value(property string) string { return strings.TrimSpace(c.Properties[property]) }
+func (props propertyMap) value(property string) string { return strings.TrimSpace(props[property]) }
 
 // has reports whether a property is set, even to an empty value.
-func (c *Container) has(property string) bool {
-	_, ok := c.Properties[property]
+func (props propertyMap) has(property string) bool {
+	_, ok := props[property]
 	return ok
 }
 
 // fill sets a property that the operator has not set.
-func (c *Container) fill(property, value string) {
-	if !c.has(property) {
-		c.Properties[property] = value
+func (props propertyMap) fill(property, value string) {
+	if !props.has(property) {
+		props[property] = value
 	}
 }
 
 // setForVariable sets a property because a variable demands it. It returns an error if the property has another value.
 func (c *Container) setForVariable(variable, property, value string) error {
-	if c.has(property) && c.value(property) != value {
+	if c.Properties.has(property) && c.Properties.value(property) != value {
 		return fmt.Errorf("%s and %s contradict each other: remove one of them", variable, c.Source(property))
 	}
 	c.Properties[property] = value

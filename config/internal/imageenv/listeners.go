@@ -29,9 +29,9 @@ func (l listener) property(name string) string {
 }
 
 // protocols returns the security protocols by the names of listeners.
-func (c *Container) protocols() map[string]string {
+func (props propertyMap) protocols() map[string]string {
 	all := map[string]string{}
-	text := cmp.Or(c.value(protocolMapProperty), "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL")
+	text := cmp.Or(props.value(protocolMapProperty), "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL")
 	for _, item := range splitAtAny(strings.ToUpper(text), ",") {
 		name, protocol, _ := strings.Cut(item, ":")
 		all[strings.TrimSpace(name)] = strings.TrimSpace(protocol)
@@ -40,15 +40,15 @@ func (c *Container) protocols() map[string]string {
 }
 
 // controllerNames returns the names of the listeners for KRaft's controllers.
-func (c *Container) controllerNames() []string {
-	return splitList(strings.ToUpper(c.value("controller.listener.names")))
+func (props propertyMap) controllerNames() []string {
+	return splitList(strings.ToUpper(props.value("controller.listener.names")))
 }
 
 // listeners returns the listeners without those of KRaft's controllers.
-func (c *Container) listeners() (all []listener) {
-	protocols := c.protocols()
-	for _, item := range splitList(strings.ToUpper(cmp.Or(c.value("listeners"), "PLAINTEXT://:9092"))) {
-		if name, _, _ := strings.Cut(item, "://"); !slices.Contains(c.controllerNames(), name) {
+func (props propertyMap) listeners() (all []listener) {
+	protocols := props.protocols()
+	for _, item := range splitList(strings.ToUpper(cmp.Or(props.value("listeners"), "PLAINTEXT://:9092"))) {
+		if name, _, _ := strings.Cut(item, "://"); !slices.Contains(props.controllerNames(), name) {
 			all = append(all, listener{name, protocols[name]})
 		}
 	}
@@ -56,15 +56,15 @@ func (c *Container) listeners() (all []listener) {
 }
 
 // interBroker returns the name of the listener that brokers use among themselves.
-func (c *Container) interBroker() string {
-	return strings.ToUpper(cmp.Or(c.value("inter.broker.listener.name"), c.value("security.inter.broker.protocol"), "PLAINTEXT"))
+func (props propertyMap) interBroker() string {
+	return strings.ToUpper(cmp.Or(props.value("inter.broker.listener.name"), props.value("security.inter.broker.protocol"), "PLAINTEXT"))
 }
 
 // addListeners derives the property listeners if the variables give only advertised.listeners. The broker then listens on all
 // interfaces, at the advertised ports: INTERNAL://kafka:29092 gives INTERNAL://:29092.
 func (c *Container) addListeners() error {
 	c.addOldAddresses()
-	advertised := c.value("advertised.listeners")
+	advertised := c.Properties.value("advertised.listeners")
 	variable := c.sources["advertised.listeners"]
 	if variable == "" { // there is nothing to derive the listeners from
 		return nil
@@ -79,7 +79,7 @@ func (c *Container) addListeners() error {
 	isOnlyPlaintext := strings.HasPrefix(advertised, "PLAINTEXT://") && !strings.Contains(advertised, ",")
 	if isBitnamiVariable && isOnlyPlaintext {
 		// Bitnami's image listens on Kafka's default port, whichever port is advertised. fill sets only a missing property.
-		c.fill("listeners", "PLAINTEXT://:9092")
+		c.Properties.fill("listeners", "PLAINTEXT://:9092")
 		return nil
 	}
 	var listeners []string
@@ -96,18 +96,18 @@ func (c *Container) addListeners() error {
 // wurstmeister's image still set them. They are not converted for Bitnami's image, or if advertised.listeners is set.
 func (c *Container) addOldAddresses() {
 	old := []string{"host.name", "port", "advertised.host.name", "advertised.port"}
-	hasValue := func(property string) bool { return c.value(property) != "" }
-	if c.replacesBitnami || c.has("advertised.listeners") || !slices.ContainsFunc(old, hasValue) {
+	hasValue := func(property string) bool { return c.Properties.value(property) != "" }
+	if c.replacesBitnami || c.Properties.has("advertised.listeners") || !slices.ContainsFunc(old, hasValue) {
 		return
 	}
-	if c.has("listeners") && !hasValue("advertised.host.name") && !hasValue("advertised.port") {
+	if c.Properties.has("listeners") && !hasValue("advertised.host.name") && !hasValue("advertised.port") {
 		return // only host.name or port is given, and listeners takes their place
 	}
-	host := c.value("host.name")
-	port := cmp.Or(c.value("port"), "9092")
-	c.fill("listeners", "PLAINTEXT://"+net.JoinHostPort(host, port))
-	advertisedHost := cmp.Or(c.value("advertised.host.name"), host)
-	advertisedPort := cmp.Or(c.value("advertised.port"), port)
+	host := c.Properties.value("host.name")
+	port := cmp.Or(c.Properties.value("port"), "9092")
+	c.Properties.fill("listeners", "PLAINTEXT://"+net.JoinHostPort(host, port))
+	advertisedHost := cmp.Or(c.Properties.value("advertised.host.name"), host)
+	advertisedPort := cmp.Or(c.Properties.value("advertised.port"), port)
 	c.Properties["advertised.listeners"] = "PLAINTEXT://" + net.JoinHostPort(advertisedHost, advertisedPort)
 	maps.DeleteFunc(c.Properties, func(property, _ string) bool { return slices.Contains(old, property) })
 	// The old properties show that wurstmeister's image is being replaced. That image starts from Kafka's sample

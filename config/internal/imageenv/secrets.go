@@ -20,8 +20,8 @@ const secretsFolder = "/etc/kafka/secrets"
 // Another variable may set the resulting property directly. As in the images, the file wins over that variable only if the name
 // of an advertised listener ends with SSL. The trust store's files win only if the broker also asks clients for certificates.
 func (c *Container) addSecrets() error {
-	keyFilesOverride := strings.Contains(c.value("advertised.listeners"), "SSL://")
-	trustFilesOverride := keyFilesOverride && strings.HasPrefix(c.value("ssl.client.auth"), "requ") // required or requested
+	keyFilesOverride := strings.Contains(c.Properties.value("advertised.listeners"), "SSL://")
+	trustFilesOverride := keyFilesOverride && strings.HasPrefix(c.Properties.value("ssl.client.auth"), "requ") // required or requested
 	secrets := []struct {
 		from, to      string
 		fileOverrides bool // the file wins over a variable that sets the resulting property directly
@@ -33,13 +33,13 @@ func (c *Container) addSecrets() error {
 		{from: "ssl.truststore.credentials", to: "ssl.truststore.password", fileOverrides: trustFilesOverride},
 	}
 	for _, s := range secrets {
-		name := c.value(s.from)
+		name := c.Properties.value(s.from)
 		variable := c.sources[s.from]
 		if variable == "" {
 			continue
 		}
 		delete(c.Properties, s.from)
-		setByVariable := c.sources[s.to] != "" && c.value(s.to) != ""
+		setByVariable := c.sources[s.to] != "" && c.Properties.value(s.to) != ""
 		if name == "" { // the variable names no file
 			continue
 		}

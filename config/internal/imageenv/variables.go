@@ -74,7 +74,7 @@ func (c *Container) addVariables() error {
 	}
 	maps.Copy(c.Properties, fromVariables)
 	// Replace KRaft's authorizer by the one for ZooKeeper. Both have the same rules, and differ only in where they keep the ACLs.
-	if class := "authorizer.class.name"; c.value(class) == "org.apache.kafka.metadata.authorizer.StandardAuthorizer" {
+	if class := "authorizer.class.name"; c.Properties.value(class) == "org.apache.kafka.metadata.authorizer.StandardAuthorizer" {
 		c.Properties[class] = "kafka.security.authorizer.AclAuthorizer"
 	}
 	return nil
