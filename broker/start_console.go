@@ -40,7 +40,7 @@ func (p *parts) consoleConfig() console.Config {
 	cfg := console.Config{BrokerID: p.id, Version: release.Describe(), Logger: p.logger}
 	cfg.NotServing = func() error { return p.failover.Status().NotServing() }
 	cfg.TopicDefaults = func() []config.Entry { return p.settings.DescribeTopic(nil) }
-	cfg.HasMirrors = func() bool { return len(p.topics.Mirrors()) > 0 }
+	cfg.HasMirrors = func() bool { return len(p.topics.Mirrors.All()) > 0 }
 	cfg.ClusterName = func() string { return p.settings.Broker().ClusterName }
 	if p.authorizer != nil {
 		cfg.ACLs = p.authorizer.acls.Snapshot

@@ -151,7 +151,7 @@ func (p *parts) routes() ([]server.Route, error) {
 			ZooKeeper:      p.zk.Configs,
 			Settings:       p.settings,
 			BrokerID:       p.id,
-			CheckMirrors:   p.topics.CheckMirrors,
+			CheckMirrors:   p.topics.Mirrors.CheckChange,
 			CheckInherited: p.topics.CheckInherited,
 		},
 		ClientQuotas: &dynconfig.ClientQuotas{ZooKeeper: p.zk.Configs, Resolve: configs.Resolve},

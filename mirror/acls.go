@@ -39,7 +39,7 @@ func (s *aclSync) logMode(m *mirrorconfig.Mirror) {
 	switch {
 	case m.ACLs:
 		message = "the mirror copies the ACLs of its source"
-	case mirrorconfig.ACLMirror(s.cfg.Topics.Mirrors(), m.ClusterID) != "":
+	case mirrorconfig.ACLMirror(s.cfg.Topics.Mirrors.All(), m.ClusterID) != "":
 		message = "another mirror copies the ACLs of this source"
 	case m.ACLsPaused:
 		message = "the mirror copies no ACLs, because a switch has paused that; gracchus mirror follow ends the pause"
@@ -141,7 +141,7 @@ func (s *aclSync) checkWanted(ctx context.Context) error {
 		return errors.New("the mirror does not copy them any more")
 	}
 	// The switch command of an earlier release does not turn the copying of ACLs off, so check the topics as well.
-	return s.cfg.Topics.CheckNotSwitched(ctx, mirrors, s.client.ClusterID)
+	return s.cfg.Topics.Mirrors.CheckNotSwitched(ctx, mirrors, s.client.ClusterID)
 }
 
 // applyStep creates or removes the ACLs of one step, and logs each change. It returns the last error.

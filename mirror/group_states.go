@@ -27,7 +27,7 @@ import (
 func (s *groupSync) applyTopicStates(ctx context.Context, r *mirrorstatus.Round) {
 	s.topics = &groupTopics{cfg: s.cfg, mirror: s.client.Mirror}
 	s.groupsWithCopies = nil
-	m := s.cfg.Topics.Mirrors()[s.client.Mirror]
+	m := s.cfg.Topics.Mirrors.All()[s.client.Mirror]
 	if m == nil || m.Err != nil { // the mirror is gone, or its settings are invalid; task.round reports that
 		return
 	}

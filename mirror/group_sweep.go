@@ -34,7 +34,7 @@ func (c *Config) forgetDeletedMirrors(ctx context.Context) error {
 	topics := &groupTopics{cfg: c}
 	// loadGroupsWithCopies also fills topics.byName with the mirror and the state of each topic that the groups use.
 	groupsByPartition, err := c.loadGroupsWithCopies(ctx, topics)
-	defined := c.Topics.Mirrors()
+	defined := c.Topics.Mirrors.All()
 	isDeleted := func(mirror string) bool { return defined[mirror] == nil }
 	// A topic keeps its copied offsets as long as its mirror exists, or its state says that it is still a copy.
 	ofDeletedMirror := func(topic string) bool {

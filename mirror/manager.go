@@ -127,7 +127,7 @@ func (m *Manager) SettingsChanged() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.limits.Rate.SetLimit(cmp.Or(m.cfg.Settings.Broker().MirrorBytesPerSecond, quota.NoReplicationLimit))
-	defined := m.cfg.Topics.Mirrors()
+	defined := m.cfg.Topics.Mirrors.All()
 	// Stop the mirrors that were deleted, or now have another source.
 	for name, active := range m.mirrors {
 		if d := defined[name]; d == nil || d.ClusterID != active.clusterID {

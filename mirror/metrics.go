@@ -57,7 +57,7 @@ func (m *Manager) WriteMetrics(w *metrics.Writer) {
 
 // writeCopies writes whether each mirror is set to copy new topics, and ACLs.
 func (m *Manager) writeCopies(w *metrics.Writer) {
-	defined := m.cfg.Topics.Mirrors()
+	defined := m.cfg.Topics.Mirrors.All()
 	if len(defined) > 0 {
 		w.Family("gracchus_mirror_copies", metrics.GaugeKind, "1 if the mirror is set to copy `new-topics` or `acls`. "+
 			"A switch turns both off.")

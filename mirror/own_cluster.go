@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/mirror/internal/compare"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -41,10 +42,10 @@ func (c *Config) askLeaders(ctx context.Context, names []string) leaderReports {
 			continue
 		}
 		for _, p := range t.Partitions {
-			topics := led[p.Leader]
-			alreadyAdded := len(topics) > 0 && topics[len(topics)-1] == name // for an earlier partition of this topic
+			known := led[p.Leader]
+			alreadyAdded := len(known) > 0 && known[len(known)-1] == name // for an earlier partition of this topic
 			if p.Leader >= 0 && !alreadyAdded {
-				led[p.Leader] = append(topics, name)
+				led[p.Leader] = append(known, name)
 			}
 		}
 	}
@@ -70,10 +71,10 @@ func (c *Config) sendTo(broker int32) report.Send {
 	}
 }
 
-// existing removes from topics the names that do not exist in this cluster. It reuses the slice.
-func (c *Config) existing(topics []string) []string {
+// existing removes the topics that do not exist in this cluster from names. It reuses the slice.
+func (c *Config) existing(names []string) []string {
 	view := c.View.Snapshot()
-	return slices.DeleteFunc(topics, func(name string) bool {
+	return slices.DeleteFunc(names, func(name string) bool {
 		_, exists := view.Topic(name)
 		return !exists
 	})
@@ -113,7 +114,7 @@ func (c *Config) stored(ctx context.Context) (s mirrorstatus.Stored, err error) 
 	if s.Settings == nil { // there is no mirror
 		return s, nil
 	}
-	all, err := c.Topics.Stored(ctx, nil) // nil: skip no topic
+	all, err := topics.Stored(ctx, c.ZooKeeper, nil) // nil: skip no topic
 	view := c.View.Snapshot()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if err == nil {
@@ -149,7 +150,7 @@ func idAndEpochs(view *cluster.Snapshot, topic string) (id protocol.TopicID, epo
 
 // describeTopics returns this cluster's topics, except the skipped ones, for the comparison with those of the other cluster.
 func (c *Config) describeTopics(ctx context.Context, skipped map[string]bool) (map[string]compare.LocalTopic, error) {
-	stored, err := c.Topics.Stored(ctx, skipped)
+	stored, err := topics.Stored(ctx, c.ZooKeeper, skipped)
 	all := make(map[string]compare.LocalTopic, len(stored))
 	view := c.View.Snapshot()
 	for name, s := range stored {

@@ -30,7 +30,7 @@ func (t *task) round(ctx context.Context, refresh bool) roundResult {
 	t.groups.beginRound(ctx, &r)
 	_, r.Controller = t.cfg.Controller.Active()
 	metadata, sourceErr := t.sourceMetadata(ctx, r.Controller)
-	mirror := t.cfg.Topics.Mirrors()[t.client.Mirror]
+	mirror := t.cfg.Topics.Mirrors.All()[t.client.Mirror]
 	if r.Controller && mirror != nil {
 		t.acls.logMode(mirror)
 	}

@@ -9,17 +9,14 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
 // Configs returns the overrides of topics, in the order of topics. A topic that does not exist has no overrides.
 func (m *Manager) Configs(ctx context.Context, topics []string) ([]zkmeta.ConfigEntry, error) {
-	entities := make([]zkmeta.ConfigEntity, len(topics))
-	for i, topic := range topics {
-		entities[i] = zkmeta.TopicConfig(topic)
-	}
-	return m.zk.Configs.GetAll(ctx, entities)
+	return m.zk.Configs.GetAll(ctx, lists.Map(topics, zkmeta.TopicConfig))
 }
 
 // AlterConfigs replaces the overrides of a topic and notifies all brokers. Null values are left out. The function rights checks that
@@ -31,7 +28,7 @@ func (m *Manager) AlterConfigs(ctx context.Context, topic string, values []Confi
 		return nil
 	}
 	const replacesAll = true
-	edit := m.guardMirrorSettings(ctx, topic, replacesAll, replace)
+	edit := m.Mirrors.guardMirrorSettings(ctx, topic, replacesAll, replace)
 	return m.updateConfigs(ctx, topic, edit, updateOptions{rights: rights, validateOnly: validateOnly})
 }
 
@@ -40,7 +37,7 @@ func (m *Manager) AlterConfigs(ctx context.Context, topic string, values []Confi
 func (m *Manager) IncrementalAlterConfigs(ctx context.Context, topic string, ops []ConfigOp, rights RelayRights, validateOnly bool) error {
 	apply := func(overrides map[string]string) error { return dynconfig.ApplyToTopic(overrides, ops) }
 	const replacesAll = false
-	edit := m.guardMirrorSettings(ctx, topic, replacesAll, apply)
+	edit := m.Mirrors.guardMirrorSettings(ctx, topic, replacesAll, apply)
 	return m.updateConfigs(ctx, topic, edit, updateOptions{rights: rights, validateOnly: validateOnly})
 }
 
@@ -109,7 +106,7 @@ func (m *Manager) checkChange(ctx context.Context, stored zkmeta.TopicEntry, cha
 	// relay topic whose settings were lost in a restore.
 	becomesRelay := change.makesRelay()
 	if becomesRelay && !m.cfg.LostRelay(topic) {
-		if err := m.checkEmpty(ctx, stored); err != nil {
+		if err := m.leaders.checkEmpty(ctx, stored); err != nil {
 			return err
 		}
 	}
@@ -118,7 +115,7 @@ func (m *Manager) checkChange(ctx context.Context, stored zkmeta.TopicEntry, cha
 		return nil
 	}
 	// The brokers of all replicas must support tiering, and a mirror's topic must not share its remote store with its source.
-	brokersErr := m.newTieringCheck(ctx).run(replicasOf(stored))
+	brokersErr := m.tiering.newCheck(ctx).run(replicasOf(stored))
 	mirrorErr := m.checkMirroredTiering(ctx, topic, stored.ID, change.after)
 	if brokersErr != nil {
 		return brokersErr

@@ -32,7 +32,7 @@ func (m *Manager) AutoCreate(ctx context.Context, name string) error {
 		return ErrBeingCreated
 	}
 	defer m.doneCreating(name)
-	if m.isLeftToMirror(name) {
+	if m.Mirrors.isLeftToMirror(name) {
 		return kerr.UnknownTopicOrPartition
 	}
 	const validateOnly = false

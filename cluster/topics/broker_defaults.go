@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/dataloss"
@@ -19,8 +20,14 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file finds out what topics inherit from each broker. Each broker has its own file and its own dynamic configuration. So a
+// layerReader finds out what topics inherit from each broker. Each broker has its own file and its own dynamic configuration. So a
 // change that is harmless here can delete records on another one.
+type layerReader struct {
+	configs  *zkmeta.Configs
+	view     *cluster.View
+	settings *config.Settings
+	peers    peer.Sender
+}
 
 type brokerLayers struct {
 	id     int32
@@ -56,12 +63,12 @@ func (b brokerLayers) explain(loss string) string {
 	return fmt.Sprintf("%s (broker %d does not show its defaults: %v)", loss, b.id, b.err)
 }
 
-// readBrokerLayers reads the settings of brokers. It reads the dynamic layers from ZooKeeper, because a broker may not have their
+// read reads the settings of brokers. It reads the dynamic layers from ZooKeeper, because a broker may not have their
 // last change yet. The brokers whose files are known come first, because their verdict is certain.
-func (m *Manager) readBrokerLayers(ctx context.Context, ids []int32) ([]brokerLayers, error) {
+func (r layerReader) read(ctx context.Context, ids []int32) ([]brokerLayers, error) {
 	ids = lists.Distinct(ids)
 	entities := append(lists.Map(ids, zkmeta.BrokerConfig), zkmeta.DefaultConfig(zkmeta.BrokerEntities))
-	entries, err := m.zk.Configs.GetAll(ctx, entities)
+	entries, err := r.configs.GetAll(ctx, entities)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +82,7 @@ func (m *Manager) readBrokerLayers(ctx context.Context, ids []int32) ([]brokerLa
 	for i, id := range ids {
 		b := &brokers[i]
 		*b = brokerLayers{id: id, forAll: entries[len(ids)].Values, own: entries[i].Values}
-		asking.Go(func() { b.static, b.err = m.readStatic(ctx, id) })
+		asking.Go(func() { b.static, b.err = r.readStatic(ctx, id) })
 	}
 	asking.Wait()
 	known := lists.Filter(brokers, func(b brokerLayers) bool { return b.err == nil })
@@ -86,7 +93,7 @@ func (m *Manager) readBrokerLayers(ctx context.Context, ids []int32) ([]brokerLa
 const staticTimeout = 5 * time.Second
 
 // readStatic returns the values that a broker has without dynamic configurations.
-func (m *Manager) readStatic(ctx context.Context, id int32) (map[string]string, error) {
+func (r layerReader) readStatic(ctx context.Context, id int32) (map[string]string, error) {
 	static := map[string]string{}
 	add := func(name, value string, source kmsg.ConfigSource) {
 		_, hasStronger := static[name] // the synonyms come in the order of their precedence
@@ -95,15 +102,15 @@ func (m *Manager) readStatic(ctx context.Context, id int32) (map[string]string, 
 			static[name] = value
 		}
 	}
-	if id == m.settings.Broker().ID {
-		for _, e := range m.settings.DescribeBroker() {
+	if id == r.settings.Broker().ID {
+		for _, e := range r.settings.DescribeBroker() {
 			for _, s := range e.Synonyms {
 				add(s.Name, s.Value, s.Source)
 			}
 		}
 		return static, nil
 	}
-	described, err := m.describeBroker(ctx, id)
+	described, err := r.describeBroker(ctx, id)
 	for _, e := range described {
 		for _, s := range e.ConfigSynonyms {
 			if s.Value != nil {
@@ -114,15 +121,15 @@ func (m *Manager) readStatic(ctx context.Context, id int32) (map[string]string, 
 	return static, err
 }
 
-func (m *Manager) describeBroker(ctx context.Context, id int32) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
-	if _, runs := m.view.Snapshot().Broker(id); !runs || m.cfg.Peers == nil {
+func (r layerReader) describeBroker(ctx context.Context, id int32) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+	if _, runs := r.view.Snapshot().Broker(id); !runs || r.peers == nil {
 		return nil, errors.New("it is not running")
 	}
 	ctx, cancel := context.WithTimeout(ctx, staticTimeout)
 	defer cancel()
 	send := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 		req.(*kmsg.DescribeConfigsRequest).IncludeSynonyms = true
-		return m.cfg.Peers.Send(ctx, peer.Target{Broker: id, Purpose: peer.ForReports}, req)
+		return r.peers.Send(ctx, peer.Target{Broker: id, Purpose: peer.ForReports}, req)
 	}
 	name := strconv.Itoa(int(id))
 	found, err := report.Describe(ctx, send, kmsg.ConfigResourceTypeBroker, []string{name}, nil)

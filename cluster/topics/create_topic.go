@@ -29,7 +29,7 @@ type createOptions struct {
 
 // newCreateOptions returns the options of one request. Its checks ask ZooKeeper and the brokers at most once.
 func (m *Manager) newCreateOptions(ctx context.Context, validateOnly bool) createOptions {
-	return createOptions{validateOnly: validateOnly, tiering: m.newTieringCheck(ctx), rules: m.newRuleCheck(ctx)}
+	return createOptions{validateOnly: validateOnly, tiering: m.tiering.newCheck(ctx), rules: m.newRuleCheck(ctx)}
 }
 
 func (m *Manager) createTopic(ctx context.Context, req CreateRequest, opts createOptions) CreateResult {

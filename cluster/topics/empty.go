@@ -16,6 +16,12 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
+// leaderAsker asks the leaders of a topic's partitions what they hold, before the topic becomes a relay topic or grows as one.
+type leaderAsker struct {
+	view  *cluster.View
+	peers peer.Sender
+}
+
 // The partitions of a new topic may have no leaders yet. checkEmpty therefore tries again after each emptyCheckBackoff, until
 // emptyCheckTimeout has passed.
 const (
@@ -26,14 +32,14 @@ const (
 // checkEmpty returns an error unless the leaders say that a topic has no records. It is called before a topic becomes a relay
 // topic, whose records the broker forwards and then deletes. That must not happen to records that were written while the topic
 // was an ordinary one.
-func (m *Manager) checkEmpty(ctx context.Context, topic zkmeta.TopicEntry) error {
+func (a leaderAsker) checkEmpty(ctx context.Context, topic zkmeta.TopicEntry) error {
 	if topic.Err != nil {
 		return topic.Err
 	}
 	ctx, cancel := context.WithTimeout(ctx, emptyCheckTimeout)
 	defer cancel()
 	for {
-		filled, err := m.findRecords(ctx, topic)
+		filled, err := a.findRecords(ctx, topic)
 		switch {
 		case filled != nil:
 			return invalidRelay("only an empty topic can become a relay topic, and %s has records in partition %d; "+
@@ -49,11 +55,11 @@ func (m *Manager) checkEmpty(ctx context.Context, topic zkmeta.TopicEntry) error
 }
 
 // findRecords returns a partition that has records, or nil if all are empty. An error means that the answer is unknown.
-func (m *Manager) findRecords(ctx context.Context, topic zkmeta.TopicEntry) (*protocol.TopicPartition, error) {
-	if m.cfg.Peers == nil {
+func (a leaderAsker) findRecords(ctx context.Context, topic zkmeta.TopicEntry) (*protocol.TopicPartition, error) {
+	if a.peers == nil {
 		return nil, errors.New("no connections to brokers")
 	}
-	view := m.view.Snapshot()
+	view := a.view.Snapshot()
 	byLeader := map[int32][]protocol.TopicPartition{}
 	for _, number := range slices.Sorted(maps.Keys(topic.Partitions)) {
 		tp := protocol.TopicPartition{Topic: topic.Name, Partition: number}
@@ -64,7 +70,7 @@ func (m *Manager) findRecords(ctx context.Context, topic zkmeta.TopicEntry) (*pr
 		byLeader[p.Leader] = append(byLeader[p.Leader], tp)
 	}
 	for leader, partitions := range byLeader {
-		filled, err := m.findRecordsAt(ctx, leader, partitions)
+		filled, err := a.findRecordsAt(ctx, leader, partitions)
 		if err != nil {
 			return nil, err
 		}
@@ -77,9 +83,10 @@ func (m *Manager) findRecords(ctx context.Context, topic zkmeta.TopicEntry) (*pr
 
 // findRecordsAt is findRecords for the partitions of one leader. A partition that ends at offset 0 is empty. For the other
 // partitions it also asks for the start offsets, because all their records may have been deleted.
-func (m *Manager) findRecordsAt(ctx context.Context, leader int32, partitions []protocol.TopicPartition) (*protocol.TopicPartition, error) {
+func (a leaderAsker) findRecordsAt(ctx context.Context, leader int32, partitions []protocol.TopicPartition,
+) (*protocol.TopicPartition, error) {
 	to := peer.Target{Broker: leader, Purpose: peer.ForReports}
-	ends, err := logend.Ask(ctx, m.cfg.Peers, to, partitions)
+	ends, err := logend.Ask(ctx, a.peers, to, partitions)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +99,7 @@ func (m *Manager) findRecordsAt(ctx context.Context, leader int32, partitions []
 			written = append(written, tp)
 		}
 	}
-	starts, err := logend.Starts(ctx, m.cfg.Peers, to, written)
+	starts, err := logend.Starts(ctx, a.peers, to, written)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -31,13 +32,13 @@ type StoredTopic struct {
 
 // Stored reads the topics from ZooKeeper, but not those whose names are in except. A topic that is being deleted has only
 // Deleting set, and is in the result even if it is in except.
-func (m *Manager) Stored(ctx context.Context, except map[string]bool) (map[string]StoredTopic, error) {
-	names, err := m.zk.Topics.List(ctx, nil)
+func Stored(ctx context.Context, zk *zkmeta.Client, except map[string]bool) (map[string]StoredTopic, error) {
+	names, err := zk.Topics.List(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return except[name] })
-	configs, err := m.Configs(ctx, names)
+	configs, err := zk.Configs.GetAll(ctx, lists.Map(names, zkmeta.TopicConfig))
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +46,7 @@ func (m *Manager) Stored(ctx context.Context, except map[string]bool) (map[strin
 	for i, name := range names {
 		all[name] = StoredTopic{Configs: configs[i].Values, Err: configs[i].Err}
 	}
-	deleting, err := m.zk.Topics.DeletionRequests(ctx, nil)
+	deleting, err := zk.Topics.DeletionRequests(ctx, nil)
 	for _, name := range deleting {
 		all[name] = StoredTopic{Deleting: true}
 	}

@@ -11,7 +11,7 @@ import (
 const mirrorACLsLevel = 2
 
 // checkACLMirror checks a change of the mirrors' definitions from old to next, if it makes a mirror start to copy ACLs.
-func (m *Manager) checkACLMirror(ctx context.Context, old, next map[string]*mirrorconfig.Mirror) error {
+func (m *Mirrors) checkACLMirror(ctx context.Context, old, next map[string]*mirrorconfig.Mirror) error {
 	for name, mirror := range next {
 		oldACLMirror := mirrorconfig.ACLMirror(old, mirror.ClusterID)
 		if mirror.ACLs && name != oldACLMirror {
@@ -21,7 +21,7 @@ func (m *Manager) checkACLMirror(ctx context.Context, old, next map[string]*mirr
 	return nil
 }
 
-func (m *Manager) checkMayCopyACLs(ctx context.Context, all map[string]*mirrorconfig.Mirror, mirror *mirrorconfig.Mirror) error {
+func (m *Mirrors) checkMayCopyACLs(ctx context.Context, all map[string]*mirrorconfig.Mirror, mirror *mirrorconfig.Mirror) error {
 	for _, other := range all {
 		if other.ACLs && other != mirror {
 			return fmt.Errorf("only one mirror can copy ACLs; first run gracchus mirror create %s without --acls", other.Name)
@@ -39,8 +39,8 @@ func (m *Manager) checkMayCopyACLs(ctx context.Context, all map[string]*mirrorco
 // CheckNotSwitched returns an error if any topic of the source clusterID is "switched": it has been promoted, or is being promoted,
 // so that its clients use this cluster. The source may then have an ACL that denies all writes to that topic. If the mirror copied
 // that ACL, it would lock the clients out here too.
-func (m *Manager) CheckNotSwitched(ctx context.Context, mirrors map[string]*mirrorconfig.Mirror, clusterID string) error {
-	stored, err := m.Stored(ctx, nil) // all topics; err is returned below, unless a topic that was read is switched
+func (m *Mirrors) CheckNotSwitched(ctx context.Context, mirrors map[string]*mirrorconfig.Mirror, clusterID string) error {
+	stored, err := Stored(ctx, m.zk, nil) // all topics; err is returned below, unless a topic that was read is switched
 	for _, t := range stored {
 		mirror := mirrors[t.Configs[mirrorconfig.TopicMirror]]
 		state := mirrorconfig.StateOf(t.Configs)

@@ -5,34 +5,42 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// The definitions of all mirrors are part of the dynamic broker settings. This file reads them, and checks changes to them.
+// Mirrors reads the definitions of the mirrors from the dynamic broker settings, and checks what clients change in them and in the
+// settings that they control. It is safe for concurrent use.
+type Mirrors struct {
+	zk       *zkmeta.Client
+	settings *config.Settings
+	parsed   atomic.Pointer[parsedMirrors]
+}
 
 type parsedMirrors struct {
 	of  *config.Broker
 	all map[string]*mirrorconfig.Mirror
 }
 
-// Mirrors returns the mirrors of the cluster by name. The result is shared.
-func (m *Manager) Mirrors() map[string]*mirrorconfig.Mirror {
-	parsed := m.mirrors.Load()
+// All returns the mirrors of the cluster by name. The result is shared.
+func (m *Mirrors) All() map[string]*mirrorconfig.Mirror {
+	parsed := m.parsed.Load()
 	settings := m.settings.Broker()
 	if parsed == nil || parsed.of != settings {
 		parsed = &parsedMirrors{of: settings, all: mirrorconfig.Parse(settings.Mirrors)}
-		m.mirrors.Store(parsed)
+		m.parsed.Store(parsed)
 	}
 	return parsed.all
 }
 
 // isLeftToMirror reports whether a mirror would copy a topic of this name. Such a topic must not be created automatically
 // when a client asks for it before the mirror has created it. The mirror would then find the name taken, and skip the topic.
-func (m *Manager) isLeftToMirror(topic string) bool {
-	for _, mirror := range m.Mirrors() {
+func (m *Mirrors) isLeftToMirror(topic string) bool {
+	for _, mirror := range m.All() {
 		if mirror.Topics.MatchesTopic(topic) {
 			return true
 		}
@@ -40,8 +48,8 @@ func (m *Manager) isLeftToMirror(topic string) bool {
 	return false
 }
 
-// CheckMirrors checks a client's change of the settings of all mirrors.
-func (m *Manager) CheckMirrors(ctx context.Context, before, after map[string]string) error {
+// CheckChange checks a client's change of the settings of all mirrors.
+func (m *Mirrors) CheckChange(ctx context.Context, before, after map[string]string) error {
 	// OldProducerIDs is stored among the definitions. It records how many producer ids the cluster had handed out before its
 	// first mirror.
 	if before[mirrorconfig.OldProducerIDs] != after[mirrorconfig.OldProducerIDs] {
@@ -69,7 +77,7 @@ func (m *Manager) CheckMirrors(ctx context.Context, before, after map[string]str
 
 // checkMirror checks one definition. old is nil for a new mirror. A definition's Config has settings for the copied topics,
 // which replace the settings that these topics have in the source.
-func (m *Manager) checkMirror(ctx context.Context, old, next *mirrorconfig.Mirror) error {
+func (m *Mirrors) checkMirror(ctx context.Context, old, next *mirrorconfig.Mirror) error {
 	sameErrAndConfig := old != nil && fmt.Sprint(old.Err) == fmt.Sprint(next.Err) && maps.Equal(old.Config, next.Config)
 	if sameErrAndConfig && old.OwnRetention() == next.OwnRetention() {
 		return nil // the checks below depend on nothing else, and an old mistake must not block other changes
@@ -95,15 +103,15 @@ func (m *Manager) checkMirror(ctx context.Context, old, next *mirrorconfig.Mirro
 	return nil
 }
 
-func (m *Manager) checkMirrorLevel(ctx context.Context, level int16) error {
+func (m *Mirrors) checkMirrorLevel(ctx context.Context, level int16) error {
 	// checkFeature builds its error with the function that it is given. This error needs no code of the protocol.
-	return m.checkFeature(ctx, feature.Mirror, level, fmt.Errorf)
+	return checkFeature(ctx, m.zk, feature.Mirror, level, fmt.Errorf)
 }
 
-func (m *Manager) checkMirrorUnused(ctx context.Context, mirror string) error {
+func (m *Mirrors) checkMirrorUnused(ctx context.Context, mirror string) error {
 	// Stored may return topics together with an error. A topic that uses the mirror is reported in preference to that error.
 	var skipNone map[string]bool
-	stored, err := m.Stored(ctx, skipNone)
+	stored, err := Stored(ctx, m.zk, skipNone)
 	for name, t := range stored {
 		if t.Configs[mirrorconfig.TopicMirror] == mirror && mirrorconfig.StateOf(t.Configs).IsCopy() {
 			return fmt.Errorf("the topic %s still follows the mirror %s; switch it with gracchus mirror promote or failover", name, mirror)

@@ -23,7 +23,7 @@ import (
 // guardMirrorSettings wraps a client's edit of a topic's overrides. The result is an edit too, which changes the map in place and
 // enforces the rules above. replacesAll means that edit replaces all overrides, as AlterConfigs does. The mirror's settings are
 // then kept if the client does not repeat them.
-func (m *Manager) guardMirrorSettings(ctx context.Context, topic string, replacesAll bool,
+func (m *Mirrors) guardMirrorSettings(ctx context.Context, topic string, replacesAll bool,
 	edit func(map[string]string) error,
 ) func(map[string]string) error {
 	return func(overrides map[string]string) error {
@@ -64,7 +64,7 @@ func keepMirrorSettings(before, after map[string]string, copied []string) {
 
 // applyTransition checks that a client may take a topic from oldState to the state in overrides. It then writes the complete state
 // settings to overrides, which can be more than the client has set.
-func (m *Manager) applyTransition(ctx context.Context, topic string, oldState mirrorconfig.Topic, overrides map[string]string) error {
+func (m *Mirrors) applyTransition(ctx context.Context, topic string, oldState mirrorconfig.Topic, overrides map[string]string) error {
 	next, featureLevel, err := mirrorconfig.Transition(mirrorconfig.Client, oldState, mirrorconfig.TopicOf(overrides))
 	if err != nil {
 		return refuseConfig("%v", err)
@@ -76,13 +76,13 @@ func (m *Manager) applyTransition(ctx context.Context, topic string, oldState mi
 	return m.checkState(ctx, topic, overrides, featureLevel)
 }
 
-func (m *Manager) settingsFromMirror(t mirrorconfig.Topic) []string {
+func (m *Mirrors) settingsFromMirror(t mirrorconfig.Topic) []string {
 	if !t.State.IsCopy() {
 		return nil
 	}
 	// relayconfig.Enable is locked too, because a mirror's topic must not become a relay topic.
 	names := append(mirrorconfig.CopiedSettings(), relayconfig.Enable)
-	if definition := m.Mirrors()[t.Mirror]; definition != nil {
+	if definition := m.All()[t.Mirror]; definition != nil {
 		names = slices.AppendSeq(names, maps.Keys(definition.Config))
 	}
 	return names
@@ -90,15 +90,15 @@ func (m *Manager) settingsFromMirror(t mirrorconfig.Topic) []string {
 
 // checkState checks that a topic may enter its new state, and that all brokers have the given level of the feature
 // mirror.version.
-func (m *Manager) checkState(ctx context.Context, topic string, settings map[string]string, level int16) error {
+func (m *Mirrors) checkState(ctx context.Context, topic string, settings map[string]string, level int16) error {
 	t := mirrorconfig.TopicOf(settings)
 	if protocol.IsOwnTopic(topic) || relayconfig.Enabled(settings) {
 		return refuseConfig("Mirrors leave out relay topics, and the brokers' own topics.")
 	}
-	if t.State == mirrorconfig.Following && m.Mirrors()[t.Mirror] == nil {
+	if t.State == mirrorconfig.Following && m.All()[t.Mirror] == nil {
 		return errMirrorSetting(mirrorconfig.TopicState)
 	}
-	return m.checkFeature(ctx, feature.Mirror, level, refuseConfig)
+	return checkFeature(ctx, m.zk, feature.Mirror, level, refuseConfig)
 }
 
 func refuseConfig(format string, args ...any) error {

@@ -51,7 +51,7 @@ func (m *Manager) checkRelay(ctx context.Context, c overridesChange) error {
 		return invalidRelay("%s is an internal topic, and cannot be a relay topic", c.topic)
 	}
 	if level := c.neededLevel(); level > 0 {
-		if err := m.checkFeature(ctx, feature.Relay, level, invalidRelay); err != nil {
+		if err := checkFeature(ctx, m.zk, feature.Relay, level, invalidRelay); err != nil {
 			return err
 		}
 	}

@@ -45,11 +45,11 @@ func (m *Manager) checkRelayExpansion(ctx context.Context, req CreatePartitionsR
 	if !isRelay {
 		return nil
 	}
-	return m.checkNoObstacles(ctx, topic)
+	return m.leaders.checkNoObstacles(ctx, topic)
 }
 
 // checkNoObstacles returns an error unless the leaders of all partitions rule out both cases of checkRelayExpansion.
-func (m *Manager) checkNoObstacles(ctx context.Context, topic *cluster.Topic) error {
+func (a leaderAsker) checkNoObstacles(ctx context.Context, topic *cluster.Topic) error {
 	const effect = "With more partitions, a commit, rollback or cancel would go to another partition than its record."
 	// A partition may have no leader yet, or its leader may still read the log. So the leaders are asked again until the timeout.
 	ctx, cancel := context.WithTimeout(ctx, emptyCheckTimeout)
@@ -60,7 +60,7 @@ func (m *Manager) checkNoObstacles(ctx context.Context, topic *cluster.Topic) er
 	}
 	var unknown error
 	for {
-		decidable, ids, err := m.countObstacles(ctx, topic.Name, unchecked)
+		decidable, ids, err := a.countObstacles(ctx, topic.Name, unchecked)
 		switch {
 		case decidable > 0:
 			return apierror.New(kerr.PolicyViolation, "The relay topic %s has half messages or timers with an id (%d). %s "+
@@ -86,9 +86,9 @@ func (m *Manager) checkNoObstacles(ctx context.Context, topic *cluster.Topic) er
 // countObstacles asks the leaders of the partitions in unchecked how many records may still get a decision, and how many ids they
 // remember for deduplication. It removes the partitions that have neither from unchecked. The error says why the state of a
 // remaining partition is unknown.
-func (m *Manager) countObstacles(ctx context.Context, topic string, unchecked map[int32]bool) (decidable, ids int64, unknown error) {
+func (a leaderAsker) countObstacles(ctx context.Context, topic string, unchecked map[int32]bool) (decidable, ids int64, unknown error) {
 	leaders := map[int32]bool{}
-	if t, known := m.view.Snapshot().Topic(topic); known {
+	if t, known := a.view.Snapshot().Topic(topic); known {
 		for _, p := range t.Partitions {
 			if unchecked[p.ID] && p.Leader != cluster.NoLeader {
 				leaders[p.Leader] = true
@@ -96,7 +96,7 @@ func (m *Manager) countObstacles(ctx context.Context, topic string, unchecked ma
 		}
 	}
 	for leader := range leaders {
-		reports, err := m.relayReports(ctx, leader, topic)
+		reports, err := a.relayReports(ctx, leader, topic)
 		if err != nil {
 			unknown = fmt.Errorf("broker %d: %w", leader, err)
 		}
@@ -123,12 +123,12 @@ func (m *Manager) countObstacles(ctx context.Context, topic string, unchecked ma
 	return decidable, ids, unknown
 }
 
-func (m *Manager) relayReports(ctx context.Context, broker int32, topic string) ([]relaystatus.Partition, error) {
-	if m.cfg.Peers == nil {
+func (a leaderAsker) relayReports(ctx context.Context, broker int32, topic string) ([]relaystatus.Partition, error) {
+	if a.peers == nil {
 		return nil, errors.New("no connections to brokers")
 	}
 	send := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-		return m.cfg.Peers.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForReports}, req)
+		return a.peers.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForReports}, req)
 	}
 	got := report.Ask[[]relaystatus.Partition](ctx, send, kmsg.ConfigResourceTypeTopic, relaystatus.ConfigName, topic)[topic]
 	if errors.Is(got.Err, report.ErrMissing) { // without a report, the broker's partitions stay unchecked

@@ -92,7 +92,7 @@ func (m *Manager) checkSettingsByRules(ctx context.Context, stored zkmeta.TopicE
 	if protector == nil || c.withDefaults(unknown).Loss() == "" { // then no default can make the change delete records
 		return nil
 	}
-	brokers, err := m.readBrokerLayers(ctx, replicasOf(stored))
+	brokers, err := m.layers.read(ctx, replicasOf(stored))
 	if err != nil {
 		return err
 	}

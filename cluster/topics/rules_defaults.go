@@ -52,7 +52,7 @@ type coveredTopic struct {
 
 // readCovered reads the topics that the rules cover from ZooKeeper, sorted by name. It leaves out those that are being deleted.
 func (m *Manager) readCovered(ctx context.Context, rules *topicrules.Set) ([]coveredTopic, error) {
-	stored, err := m.Stored(ctx, nil)
+	stored, err := Stored(ctx, m.zk, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (m *Manager) checkDefaults(ctx context.Context, rules *topicrules.Set, cove
 			ids = append(ids, t.replicas...)
 		}
 	}
-	brokers, err := m.readBrokerLayers(ctx, ids)
+	brokers, err := m.layers.read(ctx, ids)
 	if err != nil {
 		return err
 	}

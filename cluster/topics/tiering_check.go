@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
@@ -42,8 +43,15 @@ type tieringSurvey struct {
 
 var errNoTiering = errors.New("the broker has no tiered storage")
 
-func (m *Manager) newTieringCheck(ctx context.Context) *tieringCheck {
-	return &tieringCheck{sync.OnceValues(func() (tieringSurvey, error) { return m.surveyTiering(ctx) })}
+// tieringAsker asks the brokers whether they have tiered storage.
+type tieringAsker struct {
+	zk    *zkmeta.Client
+	view  *cluster.View
+	peers peer.Sender
+}
+
+func (a tieringAsker) newCheck(ctx context.Context) *tieringCheck {
+	return &tieringCheck{sync.OnceValues(func() (tieringSurvey, error) { return a.surveyTiering(ctx) })}
 }
 
 // run checks a new tiered topic. replicas has the brokers of its replicas, which must all be running. The error names all
@@ -91,8 +99,8 @@ func (c *tieringCheck) run(replicas []int32) error {
 
 // surveyTiering asks all brokers whether they have tiered storage. It takes the list of brokers from ZooKeeper, because the
 // view lags behind.
-func (m *Manager) surveyTiering(ctx context.Context) (s tieringSurvey, err error) {
-	live, unreadable, err := m.zk.Brokers.List(ctx, nil)
+func (a tieringAsker) surveyTiering(ctx context.Context) (s tieringSurvey, err error) {
+	live, unreadable, err := a.zk.Brokers.List(ctx, nil)
 	if err != nil {
 		return s, err
 	}
@@ -103,22 +111,22 @@ func (m *Manager) surveyTiering(ctx context.Context) (s tieringSurvey, err error
 	answers := make([]error, len(live))
 	var asking sync.WaitGroup
 	for i, b := range live {
-		asking.Go(func() { answers[i] = m.awaitTiering(ctx, b.ID) })
+		asking.Go(func() { answers[i] = a.awaitTiering(ctx, b.ID) })
 	}
 	asking.Wait()
 	s.answers = map[int32]error{}
 	for i, b := range live {
 		s.answers[b.ID] = answers[i]
 	}
-	s.blockingStopped, err = m.blockingStoppedBrokers(ctx, s.answers)
+	s.blockingStopped, err = a.blockingStoppedBrokers(ctx, s.answers)
 	return s, err
 }
 
 // blockingStoppedBrokers returns the brokers that have replicas but are not registered, and so cannot be asked. They block only
 // the first tiered topic: once one exists, a broker without tiered storage cannot start, and a second tiered topic makes nothing
 // worse. The result is therefore empty if a tiered topic exists.
-func (m *Manager) blockingStoppedBrokers(ctx context.Context, registered map[int32]error) ([]int32, error) {
-	view := m.view.Snapshot()
+func (a tieringAsker) blockingStoppedBrokers(ctx context.Context, registered map[int32]error) ([]int32, error) {
+	view := a.view.Snapshot()
 	stopped := map[int32]bool{}
 	for id := range view.ReplicaCounts() {
 		if _, runs := registered[id]; !runs {
@@ -128,7 +136,7 @@ func (m *Manager) blockingStoppedBrokers(ctx context.Context, registered map[int
 	if len(stopped) == 0 {
 		return nil, nil
 	}
-	tiered, err := dynconfig.TieredTopics(ctx, m.zk.Configs) // an error matters only if no tiered topic is found
+	tiered, err := dynconfig.TieredTopics(ctx, a.zk.Configs) // an error matters only if no tiered topic is found
 	for name := range tiered {                               // a configuration counts only if its topic exists
 		if _, exists := view.Topic(name); exists {
 			return nil, nil
@@ -144,11 +152,11 @@ const (
 
 // awaitTiering repeats askTiering until the broker answers, or tieringTimeout has passed. One attempt is not enough, because
 // a request to a broker that has just registered fails until the view has that broker.
-func (m *Manager) awaitTiering(ctx context.Context, id int32) error {
+func (a tieringAsker) awaitTiering(ctx context.Context, id int32) error {
 	ctx, cancel := context.WithTimeout(ctx, tieringTimeout)
 	defer cancel()
 	for {
-		err := m.askTiering(ctx, id)
+		err := a.askTiering(ctx, id)
 		answered := err == nil || errors.Is(err, errNoTiering) || errors.Is(err, kerr.ClusterAuthorizationFailed)
 		if answered {
 			return err
@@ -160,12 +168,12 @@ func (m *Manager) awaitTiering(ctx context.Context, id int32) error {
 }
 
 // askTiering returns nil if a broker says that it has tiered storage, and errNoTiering if it says that it has not.
-func (m *Manager) askTiering(ctx context.Context, id int32) error {
-	if m.cfg.Peers == nil {
+func (a tieringAsker) askTiering(ctx context.Context, id int32) error {
+	if a.peers == nil {
 		return errors.New("no connections to brokers")
 	}
 	send := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-		return m.cfg.Peers.Send(ctx, peer.Target{Broker: id, Purpose: peer.ForReports}, req)
+		return a.peers.Send(ctx, peer.Target{Broker: id, Purpose: peer.ForReports}, req)
 	}
 	on, err := report.IsOn(ctx, send, id, remoteconfig.BrokerEnable)
 	if err == nil && !on {

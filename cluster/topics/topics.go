@@ -16,7 +16,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
@@ -54,13 +53,17 @@ type Config struct {
 
 // Manager changes topics. Their state is in ZooKeeper, not in the Manager. All methods may be called concurrently.
 type Manager struct {
+	Mirrors *Mirrors
+
 	cfg        Config
 	zk         *zkmeta.Client
 	view       *cluster.View
 	settings   *config.Settings
 	rules      *dynconfig.TopicRules
 	collisions *collisionIndex
-	mirrors    atomic.Pointer[parsedMirrors] // caches the definitions of the mirrors, which are parsed from settings
+	leaders    leaderAsker
+	tiering    tieringAsker
+	layers     layerReader
 
 	refusalLines loglimit.Limit
 
@@ -84,12 +87,16 @@ func New(cfg Config, zk *zkmeta.Client, view *cluster.View, settings *config.Set
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	return &Manager{
+		Mirrors:    &Mirrors{zk: zk, settings: settings},
 		cfg:        cfg,
 		zk:         zk,
 		view:       view,
 		settings:   settings,
 		rules:      dynconfig.NewTopicRules(zk.Configs, settings),
 		collisions: newCollisionIndex(zk.Topics.NewList(), cfg.FilesIgnoreCase),
+		leaders:    leaderAsker{view: view, peers: cfg.Peers},
+		tiering:    tieringAsker{zk: zk, view: view, peers: cfg.Peers},
+		layers:     layerReader{configs: zk.Configs, view: view, settings: settings, peers: cfg.Peers},
 		creating:   map[string]bool{},
 	}, nil
 }

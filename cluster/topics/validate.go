@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
+	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
 // ValidateName is protocol.ValidateTopicName with Kafka's messages for the client.
@@ -120,8 +121,8 @@ func configValues(ops []ConfigOp) (map[string]string, error) {
 
 // checkFeature returns an error unless every broker has at least the given level of a feature. The function refuse builds that error
 // from a format and its arguments. The levels are read from the brokers' registrations, because the znode /feature lags behind those.
-func (m *Manager) checkFeature(ctx context.Context, name string, level int16, refuse func(string, ...any) error) error {
-	live, unreadable, err := m.zk.Brokers.List(ctx, nil)
+func checkFeature(ctx context.Context, zk *zkmeta.Client, name string, level int16, refuse func(string, ...any) error) error {
+	live, unreadable, err := zk.Brokers.List(ctx, nil)
 	if err != nil {
 		return err
 	}

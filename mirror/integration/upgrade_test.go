@@ -178,7 +178,7 @@ func TestBrokerThatHasMissedAReleaseCostsNoRecords(t *testing.T) {
 		current.stopAsFormat12()
 
 		outdated.start()
-		if !outdated.broker.Parts().Topics.Mirrors()["old"].EarlierRules {
+		if !outdated.broker.Parts().Topics.Mirrors.All()["old"].EarlierRules {
 			t.Fatal("the broker has written no note, so the test shows nothing")
 		}
 		current.start()
