@@ -34,7 +34,7 @@ func (p *parts) inspect() inspect.Parts {
 		Mirrors:        p.mirrors,
 		ConsoleConfig:  p.consoleConfig,
 		Diagnosis:      p.diagnosis,
-		YieldsElection: p.yieldsElection,
+		YieldsElection: p.candidacy.yieldsElection,
 	}
 	if p.authorizer != nil {
 		shown.ACLs = p.authorizer.acls

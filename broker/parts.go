@@ -35,7 +35,6 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/tokens"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/inproc"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
@@ -110,25 +109,25 @@ type parts struct {
 	server         *server.Server
 
 	// Partitions and coordination.
-	store               *storage.Store
-	view                *cluster.View
-	tiering             *tiered.Storage // nil if tiered storage is off
-	replicas            *replica.Replicas
-	producers           pacing.Producers // tracks whether producers are active; background work yields to them
-	producerIDs         *producerid.Allocator
-	coordinators        *coordinators.Set
-	relay               *relay.Relay
-	shares              *share.Manager
-	lags                *lag.Reporter
-	queues              *lag.QueueReporter
-	groupLosses         *lag.GroupLosses // finds the records that were deleted before a consumer group had read them
-	queueLosses         *lag.QueueLosses // finds the records that were deleted before a queue had finished them
-	controller          *controller.Controller
-	controllerShortages budget.Shortages // counts the elections in which the broker lacked the memory to be the controller
-	fromController      api.Received     // what this broker has received from the controller
-	failover            *failover.Agent
-	topics              *topics.Manager
-	mirrors             *mirror.Manager
+	store          *storage.Store
+	view           *cluster.View
+	tiering        *tiered.Storage // nil if tiered storage is off
+	replicas       *replica.Replicas
+	producers      pacing.Producers // tracks whether producers are active; background work yields to them
+	producerIDs    *producerid.Allocator
+	coordinators   *coordinators.Set
+	relay          *relay.Relay
+	shares         *share.Manager
+	lags           *lag.Reporter
+	queues         *lag.QueueReporter
+	groupLosses    *lag.GroupLosses // finds the records that were deleted before a consumer group had read them
+	queueLosses    *lag.QueueLosses // finds the records that were deleted before a queue had finished them
+	controller     *controller.Controller
+	candidacy      *candidacy
+	fromController api.Received // what this broker has received from the controller
+	failover       *failover.Agent
+	topics         *topics.Manager
+	mirrors        *mirror.Manager
 }
 
 // newParts builds the few components that must exist from the beginning, because other goroutines may use them during the start.
@@ -170,15 +169,15 @@ const controlledShutdownTimeout = time.Hour
 // ClosesDisks matters while a disk hangs. The phase with ClosesDisks then keeps its full time to stop, because it must close the
 // healthy disks cleanly. All other phases get only a short time.
 //
-// StartOf and StopOf wrap the methods Start and Stop of a component. PlainStopOf wraps a method that takes no context and returns
-// no error. All three take the address of the component's field, which is still nil here.
+// StartOf and StopOf wrap the methods Start and Stop of a component. MethodOf wraps another method, and PlainStopOf one that takes
+// no context and returns no error. They take the address of the component's field, which is still nil here.
 func (p *parts) phases() []lifecycle.Phase {
 	return []lifecycle.Phase{
 		{Name: "HTTP port", Start: p.startWeb, Stop: lifecycle.StopOf(&p.web)},
 		{Name: "log directories", Start: p.openDirectories, Stop: lifecycle.StopOf(&p.store), ClosesDisks: true},
 		{Name: "socket for commands", Start: p.startControl, Stop: lifecycle.StopOf(&p.control)},
-		{Name: "embedded ZooKeeper", Start: p.startZooKeeper, Stop: p.stopZooKeeper},
-		{Name: "ZooKeeper session", Start: p.startSession, Stop: p.stopSession},
+		{Name: "embedded ZooKeeper", Start: p.startZooKeeper, Stop: lifecycle.MethodOf(&p.zkConnection, (*zookeeper.Connection).StopEmbedded)},
+		{Name: "ZooKeeper session", Start: p.startSession, Stop: lifecycle.MethodOf(&p.zkConnection, (*zookeeper.Connection).StopSession)},
 		{Name: "identity", Start: p.identify},
 		{Name: "mirrors of earlier releases", Start: p.upgradeMirrors},
 		{Name: "configuration changes", Start: p.startConfigs, Stop: lifecycle.StopOf(&p.configs)},
@@ -206,8 +205,9 @@ func (p *parts) phases() []lifecycle.Phase {
 		{Name: "coordinators", Start: p.buildCoordinators},
 		{Name: "relay", Start: p.startRelay, Stop: lifecycle.StopOf(&p.relay)},
 		{Name: "share-partitions", Start: p.buildShares, Stop: lifecycle.StopOf(&p.shares)},
-		{Name: "server", Start: p.startServer, Drain: p.drainServer, Stop: lifecycle.StopOf(&p.server)},
-		{Name: "copies to tiered storage", Start: p.startTiering, Drain: p.drainTiering},
+		{Name: "server", Start: p.startServer, Drain: lifecycle.MethodOf(&p.server, (*server.Server).Drain), Stop: lifecycle.StopOf(&p.server)},
+		// Uploads and deletions end before the server stops, because they write their metadata through it.
+		{Name: "copies to tiered storage", Start: p.startTiering, Drain: lifecycle.MethodOf(&p.tiering, (*tiered.Storage).Drain)},
 		{Name: "metrics", Start: p.addMetrics, Stop: lifecycle.PlainStopOf(&p.queueLosses, (*lag.QueueLosses).Stop)},
 		{Name: "losses of groups", Start: lifecycle.StartOf(&p.groupLosses), Stop: lifecycle.PlainStopOf(&p.groupLosses, (*lag.GroupLosses).Stop)},
 		{Name: "budgets", Start: p.budgets.Start, Stop: p.budgets.Stop},

@@ -41,7 +41,7 @@ func (b *Broker) announceReady(ctx context.Context, report config.Report, logger
 	// Some tools read only the standard output, where Kafka's images have their log.
 	fmt.Println(ready + ", " + whenConfigurable)
 	go func() {
-		if err := b.parts.awaitDynamicAddresses(ctx, changed); err == nil {
+		if err := awaitDynamicAddresses(ctx, b.parts.id, b.parts.settings, b.parts.view, changed); err == nil {
 			fmt.Println(whenAdvertised)
 		}
 	}()
@@ -49,22 +49,22 @@ func (b *Broker) announceReady(ctx context.Context, report config.Report, logger
 
 // awaitDynamicAddresses waits until the dynamic configuration sets advertised.listeners, and this broker tells clients these addresses.
 // changed signals each change of that configuration.
-func (p *parts) awaitDynamicAddresses(ctx context.Context, changed <-chan struct{}) error {
+func awaitDynamicAddresses(ctx context.Context, id int32, settings *config.Settings, view *cluster.View, changed <-chan struct{}) error {
 	setsAddresses := func(e config.Entry) bool {
 		return e.Name == "advertised.listeners" && e.Source == kmsg.ConfigSourceDynamicBrokerConfig
 	}
-	for !slices.ContainsFunc(p.settings.DescribeBroker(), setsAddresses) {
+	for !slices.ContainsFunc(settings.DescribeBroker(), setsAddresses) {
 		if err := async.Wait(ctx, changed); err != nil {
 			return err
 		}
 	}
-	_, err := p.view.Wait(ctx, func(s *cluster.Snapshot) bool {
-		self, _ := s.Broker(p.id)
+	_, err := view.Wait(ctx, func(s *cluster.Snapshot) bool {
+		self, _ := s.Broker(id)
 		isMissing := func(wanted config.Listener) bool {
 			known, _ := self.Endpoint(wanted.Name)
 			return known.Address() != wanted.Address()
 		}
-		return !slices.ContainsFunc(p.settings.Broker().Advertised, isMissing)
+		return !slices.ContainsFunc(settings.Broker().Advertised, isMissing)
 	})
 	return err
 }

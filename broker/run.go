@@ -50,7 +50,7 @@ func RunWith(ctx context.Context, settings *config.Settings, report config.Repor
 	record.SetDecompressors(b.parts.sizes.SpareCores())
 	record.SetDecompressedBytes(b.parts.sizes.DecompressedBytes())
 	b.parts.refusedSecrets = diagnose.RefusedSecretsOf(ctx) // in a Kubernetes pod: lists the Secrets that could not be applied
-	b.parts.crash = b.parts.crashProcess
+	b.parts.crash = func(user string) { crashProcess(b.parts.logger, user) }
 	if options.Starting != nil {
 		options.Starting(b)
 	}
@@ -62,7 +62,7 @@ func RunWith(ctx context.Context, settings *config.Settings, report config.Repor
 		}
 		return err
 	}
-	logAssumed(logger, report, b.parts.isAlone())
+	logAssumed(logger, report, b.parts.zkConnection.IsAlone())
 	b.parts.budgets.WarnOfSettingsAbove(heapBytes, logger)
 	announcing, stopAnnouncing := context.WithCancel(ctx)
 	defer stopAnnouncing()

@@ -6,13 +6,17 @@ import (
 	"fmt"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/shutdown"
+	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/controller"
+	"github.com/gracchus-mq/gracchus/cluster/failover"
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // buildController builds the controller, which request handlers need. It takes part in elections
 // only after the broker has registered.
 func (p *parts) buildController(context.Context) (err error) {
+	p.candidacy = &candidacy{view: p.view, sizes: &p.sizes, failover: p.failover}
 	p.controller, err = controller.New(controller.Config{
 		BrokerID:    p.id,
 		Listener:    cmp.Or(p.cfg.ControlPlane, p.cfg.InterBroker),
@@ -20,13 +24,13 @@ func (p *parts) buildController(context.Context) (err error) {
 		Settings:    p.settings,
 		Logger:      p.levels.Logger(controllerLogger),
 		Restore:     p.review,
-		Yields:      p.yieldsElection,
+		Yields:      p.candidacy.yieldsElection,
 	}, p.zk, p.peers)
 	if err != nil {
 		return err
 	}
 	p.health.Checks = append(p.health.Checks, p.controller.CheckNoKRaft)
-	p.budgets.Add(p.controllerBudgets)
+	p.budgets.Add(p.candidacy.budgets)
 	p.zkConnection.OnSession(p.controller.OnSession)
 	p.configs.OnUncleanElectionEnabled(p.controller.RetryElections)
 	p.configs.OnTopicChange(p.controller.ConfigChanged)
@@ -34,23 +38,31 @@ func (p *parts) buildController(context.Context) (err error) {
 	return nil
 }
 
-// controllerBudgets reports, for the metrics, the number of partitions in the cluster and the number that this broker has the
-// memory to control. p.controllerShortages counts the elections in which the broker lacked that memory.
-func (p *parts) controllerBudgets() []budget.Usage {
-	partitions := p.view.Snapshot().PartitionCount()
-	most := p.sizes.ControllerPartitions()
-	return []budget.Usage{p.controllerShortages.Usage("controller_partitions", int64(most), int64(partitions))}
+// candidacy judges whether this broker is fit to be the controller.
+type candidacy struct {
+	view      *cluster.View
+	sizes     *sizing.Host
+	failover  *failover.Agent
+	shortages budget.Shortages // counts the elections in which the broker lacked the memory
+}
+
+// budgets reports, for the metrics, the number of partitions in the cluster and the number that this broker has the
+// memory to control.
+func (c *candidacy) budgets() []budget.Usage {
+	partitions := c.view.Snapshot().PartitionCount()
+	most := c.sizes.ControllerPartitions()
+	return []budget.Usage{c.shortages.Usage("controller_partitions", int64(most), int64(partitions))}
 }
 
 // yieldsElection returns why this broker should let others go first in an election of the controller, or "".
-func (p *parts) yieldsElection() string {
-	partitions := p.view.Snapshot().PartitionCount()
-	most := p.sizes.ControllerPartitions()
+func (c *candidacy) yieldsElection() string {
+	partitions := c.view.Snapshot().PartitionCount()
+	most := c.sizes.ControllerPartitions()
 	switch {
-	case p.failover.Yields():
+	case c.failover.Yields():
 		return "it has broken links"
 	case partitions > most:
-		p.controllerShortages.CountRefusal()
+		c.shortages.CountRefusal()
 		return fmt.Sprintf("its memory is enough to control %d partitions, and the cluster has %d", most, partitions)
 	}
 	return ""

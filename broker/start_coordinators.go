@@ -8,7 +8,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
-	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // buildCoordinators builds the coordinators. From then on they learn which partitions of their topics
@@ -28,7 +27,7 @@ func (p *parts) buildCoordinators(context.Context) (err error) {
 		View:           p.view,
 		Peers:          p.peers,
 		PartitionsOf:   p.zk.Topics.PartitionCount,
-		TopicIDs:       p.existingTopicIDs,
+		TopicIDs:       p.review.ExistingTopicIDs,
 		MayReturn:      p.review.MayReturn,
 		CreateTopic:    p.createInternalTopic,
 		NextProducerID: p.producerIDs.Next,
@@ -41,30 +40,6 @@ func (p *parts) buildCoordinators(context.Context) (err error) {
 	}
 	p.budgets.Add(p.coordinators.Budgets)
 	return nil
-}
-
-// existingTopicIDs reads the ids of all topics from ZooKeeper. The coordinators drop their state of any topic that is not in the
-// result. It therefore returns an error as long as a restore from a backup may still bring a missing topic back.
-func (p *parts) existingTopicIDs(ctx context.Context) (map[protocol.TopicID]bool, error) {
-	if err := p.review.CheckTopicsKnown(); err != nil {
-		return nil, err
-	}
-	names, err := p.zk.Topics.List(ctx, nil)
-	if err != nil {
-		return nil, err
-	}
-	found, err := p.zk.Topics.Assignments(ctx, names, nil)
-	if err != nil {
-		return nil, err
-	}
-	ids := make(map[protocol.TopicID]bool, len(found))
-	for _, t := range found {
-		if t.Err != nil && !errors.Is(t.Err, kerr.UnknownTopicOrPartition) { // a topic may have been deleted since it was listed
-			return nil, t.Err
-		}
-		ids[t.ID] = true
-	}
-	return ids, nil
 }
 
 // createInternalTopic creates the topic of a coordinator, unless it exists or is being created.

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"log/slog"
 	"os"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/faults"
@@ -11,7 +12,7 @@ func (p *parts) startFaults(ctx context.Context) error {
 	if !p.cfg.AllowsFaults {
 		return nil
 	}
-	p.faults = faults.NewList(p.zk.Faults, p.zooKeeperLost, p.logger)
+	p.faults = faults.NewList(p.zk.Faults, p.zkConnection.IsLost, p.logger)
 	p.zkConnection.OnSession(p.faults.OnSession)
 	return p.faults.Start(ctx)
 }
@@ -20,7 +21,7 @@ func (p *parts) startFaults(ctx context.Context) error {
 const crashExitCode = 137
 
 // crashProcess ends the process at once. It sends no SIGKILL, because the first process of a container cannot send that to itself.
-func (p *parts) crashProcess(user string) {
-	p.logger.Warn("crashing, because a client has ordered that fault", "user", user)
+func crashProcess(logger *slog.Logger, user string) {
+	logger.Warn("crashing, because a client has ordered that fault", "user", user)
 	os.Exit(crashExitCode)
 }

@@ -57,7 +57,7 @@ func (p *parts) startServer(ctx context.Context) error {
 		BrokersOnly:         true, // until openForClients
 		FromBroker:          listener.FromBroker(p.id, p.zk.Brokers, p.logger),
 		Probe:               p.failover.Respond,
-		TopicExists:         p.hasTopic,
+		TopicExists:         p.view.HasTopic,
 		Quotas:              p.configs.Quotas().Clients,
 		ConnectionRates:     p.configs.Quotas().Connections,
 		Log:                 p.levels.Logger(networkLogger),
@@ -82,13 +82,6 @@ func (p *parts) startServer(ctx context.Context) error {
 		limits.Update(p.server)
 	}
 	return p.server.Start(ctx)
-}
-
-func (p *parts) drainServer(ctx context.Context) error { return p.server.Drain(ctx) }
-
-func (p *parts) hasTopic(name string) bool {
-	_, exists := p.view.Snapshot().Topic(name)
-	return exists
 }
 
 // routes builds the request handlers. It first builds the components that they need and that do not exist yet.
@@ -139,7 +132,7 @@ func (p *parts) routes() ([]server.Route, error) {
 		Crash:            p.crash,
 		Losses:           p.losses,
 		CountLosses:      p.lossCounter.Reports,
-		ZooKeeperLost:    p.zooKeeperLost,
+		ZooKeeperLost:    p.zkConnection.IsLost,
 		ProducerIDs:      p.producerIDs,
 		Coordinators:     p.coordinators,
 		ZooKeeperOffsets: p.zk.Offsets,
@@ -180,11 +173,6 @@ func (p *parts) routes() ([]server.Route, error) {
 		deps.Tiering = p.tiering.Manager
 	}
 	return api.Routes(deps)
-}
-
-func (p *parts) zooKeeperLost() bool {
-	_, lost := p.zk.Session().DisconnectedSince()
-	return lost
 }
 
 // effectiveSettings returns the values in force of the settings whose defaults depend on the size of the host.

@@ -34,11 +34,8 @@ func (p *parts) buildTiering(context.Context) (err error) {
 	return nil
 }
 
-// startTiering starts to upload segments. Start and Drain do nothing on a nil p.tiering.
+// startTiering starts to upload segments. Start does nothing on a nil p.tiering.
 func (p *parts) startTiering(context.Context) error {
 	p.tiering.Start(p.replicas, p.topics)
 	return nil
 }
-
-// drainTiering ends the uploads and deletions. It runs before the server stops, because they write their metadata through it.
-func (p *parts) drainTiering(ctx context.Context) error { return p.tiering.Drain(ctx) }

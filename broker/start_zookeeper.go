@@ -29,10 +29,6 @@ func (p *parts) startZooKeeper(ctx context.Context) error {
 	return p.zkConnection.StartEmbedded(ctx)
 }
 
-func (p *parts) stopZooKeeper(ctx context.Context) error { return p.zkConnection.StopEmbedded(ctx) }
-
-func (p *parts) stopSession(ctx context.Context) error { return p.zkConnection.StopSession(ctx) }
-
 func (p *parts) startSession(ctx context.Context) error {
 	if err := p.zkConnection.StartSession(ctx); err != nil {
 		return err
@@ -40,11 +36,6 @@ func (p *parts) startSession(ctx context.Context) error {
 	p.zk = p.zkConnection.Client()
 	p.registration = zookeeper.NewRegistration(p.zkConnection)
 	return nil
-}
-
-// isAlone reports whether the broker has an embedded ZooKeeper that does not listen on the network, so that no other broker can join.
-func (p *parts) isAlone() bool {
-	return p.cfg.ZooKeeper.Embedded && p.cfg.ZooKeeper.EmbeddedListen == ""
 }
 
 // identify determines the broker id and the cluster id, and writes them to the log directories. It also opens p.review.
@@ -59,7 +50,7 @@ func (p *parts) identify(ctx context.Context) error {
 	dirsAreNew := p.store.Directories.Meta().ClusterID == "" // p.store.Identify, below, writes the cluster id to new directories
 	// If this broker lacks an expected log, the review concludes that the partition may have moved to another broker since the backup.
 	// That conclusion would be wrong if there is no other broker, or if the directories are new and so have no logs at all.
-	expectLogs := !p.isAlone() && !dirsAreNew
+	expectLogs := !p.zkConnection.IsAlone() && !dirsAreNew
 	p.review, err = review.Open(ctx, review.Config{
 		BrokerID:    p.id,
 		ExpectLogs:  expectLogs,
@@ -115,7 +106,7 @@ func (p *parts) startFeatures(ctx context.Context) error {
 
 // openGenerations prepares the check for log directories that were set back. A broker that is alone has its ZooKeeper in them.
 func (p *parts) openGenerations(ctx context.Context) (err error) {
-	if !p.isAlone() {
+	if !p.zkConnection.IsAlone() {
 		p.generations, err = zookeeper.OpenGenerations(ctx, p.zk.Brokers, p.id, p.store, p.logger)
 	}
 	return err

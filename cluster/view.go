@@ -30,6 +30,12 @@ func NewView() *View {
 // Snapshot returns the newest snapshot.
 func (v *View) Snapshot() *Snapshot { return v.current.Load() }
 
+// HasTopic reports whether the current snapshot has a topic.
+func (v *View) HasTopic(name string) bool {
+	_, exists := v.Snapshot().Topic(name)
+	return exists
+}
+
 // Wait waits for a snapshot for which done returns true, and returns it. If ctx ends first,
 // it returns the newest snapshot and ctx's error. It calls done on the caller's goroutine.
 func (v *View) Wait(ctx context.Context, done func(*Snapshot) bool) (*Snapshot, error) {

@@ -25,15 +25,31 @@ func (m *Monitor) LostRelay(topic string) bool { return m.state.Load().lostRelay
 // such a topic must not treat it as deleted.
 func (m *Monitor) MayReturn(topic string) bool { return m.state.Load().hasStrays(topic) }
 
-// CheckTopicsKnown returns an error while gracchus restore --from-logs can still bring back any topic.
-func (m *Monitor) CheckTopicsKnown() error {
+// ExistingTopicIDs reads the ids of all topics from ZooKeeper. The coordinators drop their state of any topic that is not in the
+// result. It therefore returns an error while gracchus restore --from-logs can still bring back any topic.
+func (m *Monitor) ExistingTopicIDs(ctx context.Context) (map[protocol.TopicID]bool, error) {
 	s := m.state.Load()
 	for topic := range s.Reports {
 		if s.hasStrays(topic) {
-			return errors.New("brokers have logs that the restored backup does not know, see gracchus restore --pending")
+			return nil, errors.New("brokers have logs that the restored backup does not know, see gracchus restore --pending")
 		}
 	}
-	return nil
+	names, err := m.zk.Topics.List(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	found, err := m.zk.Topics.Assignments(ctx, names, nil)
+	if err != nil {
+		return nil, err
+	}
+	ids := make(map[protocol.TopicID]bool, len(found))
+	for _, t := range found {
+		if t.Err != nil && !errors.Is(t.Err, kerr.UnknownTopicOrPartition) { // a topic may have been deleted since it was listed
+			return nil, t.Err
+		}
+		ids[t.ID] = true
+	}
+	return ids, nil
 }
 
 // CheckNewPartitions returns an error if a topic must not be created or expanded, because new partitions would

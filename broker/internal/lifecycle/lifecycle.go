@@ -160,11 +160,16 @@ func StopOf[T any, P interface {
 	*T
 	Stop(context.Context) error
 }](part *P) func(context.Context) error {
+	return MethodOf(part, P.Stop)
+}
+
+// MethodOf is like StopOf, for a method with another name.
+func MethodOf[T any, P *T](part *P, method func(P, context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if *part == nil {
 			return nil
 		}
-		return (*part).Stop(ctx)
+		return method(*part, ctx)
 	}
 }
 

@@ -144,6 +144,17 @@ func (c *Connection) SessionConfig() session.Config { return c.predecessor.sessi
 // OnSession subscribes to the events of the session. on must not block.
 func (c *Connection) OnSession(on func(session.Event)) { c.events.Add(on) }
 
+// IsAlone reports whether ZooKeeper is embedded and does not listen on the network, so that no other broker can join.
+func (c *Connection) IsAlone() bool {
+	return c.cfg.Settings.Embedded && c.cfg.Settings.EmbeddedListen == ""
+}
+
+// IsLost reports whether the session is disconnected.
+func (c *Connection) IsLost() bool {
+	_, lost := c.session.DisconnectedSince()
+	return lost
+}
+
 // String says where ZooKeeper is, for people.
 func (c *Connection) String() string {
 	if c.cfg.Settings.Embedded {
