@@ -34,7 +34,7 @@ func (p *parts) inspect() inspect.Parts {
 		Mirrors:        p.mirrors,
 		ConsoleConfig:  p.consoleConfig,
 		Diagnosis:      p.diagnosis,
-		YieldsElection: p.candidacy.yieldsElection,
+		YieldsElection: func() string { return p.candidacy.yieldsElection() }, // the candidacy is built later
 	}
 	if p.authorizer != nil {
 		shown.ACLs = p.authorizer.acls

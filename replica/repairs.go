@@ -110,6 +110,9 @@ func (r *repairs) repair(ctx context.Context, tp protocol.TopicPartition, option
 	if err := p.roleState.checkDisk(current.log); err != nil {
 		return err
 	}
+	if err := ctx.Err(); err != nil { // a free turn would be taken even then
+		return err
+	}
 	if err := r.turn.Acquire(ctx); err != nil {
 		return err
 	}

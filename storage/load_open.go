@@ -36,6 +36,9 @@ func (l *loader) openAll(ctx context.Context, open func(*foundDir) error) error 
 	reading := budget.NewSlots(l.workers())
 	return parallel(ctx, workers, l.jobs, func(f *foundDir) error {
 		if f.cost >= longRecovery {
+			if ctx.Err() != nil { // a free slot would be taken even then
+				return context.Cause(ctx)
+			}
 			if err := reading.Acquire(ctx); err != nil {
 				return context.Cause(ctx)
 			}

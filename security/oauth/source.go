@@ -93,6 +93,9 @@ func extensionsIn(options map[string]string) (map[string]string, error) {
 
 // Token returns a valid token. If a new one cannot be had, it returns the old one until that expires.
 func (s *Source) Token(ctx context.Context) (Token, error) {
+	if err := ctx.Err(); err != nil { // a renewal that must fail would delay the next one
+		return Token{}, err
+	}
 	if err := s.busy.Acquire(ctx); err != nil {
 		return Token{}, err
 	}

@@ -42,7 +42,7 @@ func (k *loadedKeys) valid() bool {
 	return k.err == nil && (k.Expiration.IsZero() || time.Now().Before(k.Expiration))
 }
 
-func newKeyCache(settings remoteconfig.S3, region string, fsys vfs.FS, transport *http.Transport) (*credentialsCache, error) {
+func newCredentialsCache(settings remoteconfig.S3, region string, fsys vfs.FS, transport *http.Transport) (*credentialsCache, error) {
 	source, err := chooseSource(settings, region, fsys, transport)
 	if err != nil {
 		return nil, err
@@ -63,6 +63,9 @@ func (c *credentialsCache) refresh(ctx context.Context) error {
 	otherRenews := keys.valid() && c.loading.Used() > 0
 	if time.Now().Before(keys.renew) || otherRenews {
 		return keys.err // nil, unless the last load has failed
+	}
+	if err := ctx.Err(); err != nil { // a load that must fail would delay the next one
+		return err
 	}
 	if err := c.loading.Acquire(ctx); err != nil {
 		return err

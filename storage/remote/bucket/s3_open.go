@@ -45,9 +45,9 @@ func (b *s3) configure(env Env) error {
 	if b.transport, err = newTransport(env); err != nil {
 		return err
 	}
-	// newKeyCache clones the transport for the requests that fetch credentials. It must run before InsecureSkipVerify is set
+	// newCredentialsCache clones the transport for the requests that fetch credentials. It must run before InsecureSkipVerify is set
 	// below, so that those requests always verify certificates.
-	if b.keys, err = newKeyCache(b.settings, region, env.FS, b.transport); err != nil {
+	if b.keys, err = newCredentialsCache(b.settings, region, env.FS, b.transport); err != nil {
 		return err
 	}
 	b.transport.TLSClientConfig.InsecureSkipVerify = b.settings.SkipCertificateCheck
