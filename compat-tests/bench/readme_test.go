@@ -32,8 +32,8 @@ func TestReadmeShowsOneRunAndARange(t *testing.T) {
 		return readPage(t, reportWithReadmeRun(t, stored, measuredOn("this one", 1, 4, 0.6)), report.ReadmePage)
 	}
 	benchtest.WantLines(t, beside(measuredOn("another one", 3, 20, 0.3)),
-		"take writes again after 0.1 s", "wait up to 2 s", "it is 30 to 60 %", "its p99 is 1 ms, and Kafka's is 4 ms (3 and 20 ms on another machine)")
-	benchtest.WantLines(t, beside(measuredOn("this one", 3, 20, 0.3)), "it is 60 to 60 %", "(– and – ms on another machine)")
+		"take writes again after 0.1 s", "wait about 2 s", "from 30 to 60 %", "its p99 is 1 ms, and Kafka's is 4 ms (3 and 20 ms on another machine)")
+	benchtest.WantLines(t, beside(measuredOn("this one", 3, 20, 0.3)), "from 30 to 60 %", "(– and – ms on another machine)")
 }
 
 func TestReadmeRunIsSavedOnlyAsAWhole(t *testing.T) {

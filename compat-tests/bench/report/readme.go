@@ -52,11 +52,12 @@ func ReadmeCases() (chosen []string, only *regexp.Regexp) {
 	return chosen, regexp.MustCompile("^(" + strings.Join(cells, "|") + ")$")
 }
 
-// twoMachines has the comparisons of the README's run, and the stored ones from other processors.
+// twoMachines sets the README's run beside the stored results.
 type twoMachines struct {
-	main, other []comparison
-	crashes     results.Measured // of the README's run
-	run         results.Run
+	main    []comparison     // of the README's run
+	crashes results.Measured // of that run
+	stored  []comparison
+	other   []comparison // the stored ones from other processors
 }
 
 func compareMachines(readmeRun, stored *results.Results, scenarios []string) twoMachines {
@@ -66,7 +67,12 @@ func compareMachines(readmeRun, stored *results.Results, scenarios []string) two
 		m.Cells = slices.DeleteFunc(slices.Clone(m.Cells), func(c results.Cell) bool { return m.RunOf(c).CPU == crashes.Run.CPU })
 		others.Scenarios = append(others.Scenarios, m)
 	}
-	return twoMachines{main: comparisons(readmeRun, scenarios...), other: comparisons(others, scenarios...), crashes: crashes, run: crashes.Run}
+	return twoMachines{
+		main:    comparisons(readmeRun, scenarios...),
+		crashes: crashes,
+		stored:  comparisons(stored, scenarios...),
+		other:   comparisons(others, scenarios...),
+	}
 }
 
 // reasons returns the README's list of reasons to choose Gracchus.
@@ -77,23 +83,23 @@ func (m twoMachines) reasons() string {
 	latency, otherLatency := latencyHeadline.in(m.main), latencyHeadline.in(m.other)
 	lowest, highest := m.processorRange()
 	return fmt.Sprintf("- **It recovers at once.** When one of three brokers is killed, its partitions take writes again after %s s.\n"+
-		"  Clients with their defaults wait up to %s s, and with Kafka 3.9 up to %s s.\n",
+		"  Clients with their defaults wait about %s s, and with Kafka 3.9 about %s s.\n",
 		roughly(outages.CrashWait(m.crashes, results.Ours)), clientsWait(results.Ours), clientsWait(results.Kafka)) +
 		fmt.Sprintf("- **It is one small binary.** It needs %s MB under load, and starts in %s ms (%s ms on another machine).\n",
 			roughly(memoryHeadline.in(m.main).ours), roughly(startHeadline.in(m.main).ours), roughly(startHeadline.in(m.other).ours)) +
-		fmt.Sprintf("- **It needs less processor time:** %s %% of Kafka's on three brokers. Over three loads and two machines, it is %s to %s %%.\n",
+		fmt.Sprintf("- **It needs less processor time:** %s %% of Kafka's on three brokers. In three common loads, it ranges from %s to %s %%.\n",
 			roughly(100*mixHeadline.in(m.main).cost()), roughly(100*lowest), roughly(100*highest)) +
 		fmt.Sprintf("- **It responds sooner.** Under a light load, its p99 is %s ms, and Kafka's is %s ms (%s and %s ms on another machine).\n",
 			roughly(latency.ours), roughly(latency.theirs), roughly(otherLatency.ours), roughly(otherLatency.theirs))
 }
 
-// processorRange returns the lowest and the highest share of Kafka's processor time, in loads in which both do the same work.
+// processorRange returns the lowest and the highest share of Kafka's processor time in any round of the README's loads.
 func (m twoMachines) processorRange() (lowest, highest float64) {
 	lowest, highest = math.Inf(1), math.Inf(-1)
 	for _, h := range []headline{mixHeadline, produceHeadline, crowdHeadline} {
-		for _, c := range []comparison{h.in(m.main), h.in(m.other)} {
-			if len(c.ratios) > 0 {
-				lowest, highest = min(lowest, c.cost()), max(highest, c.cost())
+		for _, c := range []comparison{h.in(m.main), h.in(m.stored)} {
+			for _, share := range c.ratios {
+				lowest, highest = min(lowest, share), max(highest, share)
 			}
 		}
 	}
@@ -114,7 +120,7 @@ func (m twoMachines) table() string {
 		text += fmt.Sprintf("- %s: %s\n", results.BrokerNames[subject],
 			outages.OverviewColumn(m.crashes.Cell(outages.CellName(outages.CrashEvent, subject)), subject))
 	}
-	return text + fmt.Sprintf("\nThat run had %s.\n", m.run.Machine())
+	return text + fmt.Sprintf("\nThat run had %s.\n", m.crashes.Run.Machine())
 }
 
 // roughly rounds as a person does: to one digit, or to two if one would be off by more than 5 %.
