@@ -25,6 +25,7 @@ func (n *creation) awaitStart(ctx context.Context, cl *kgo.Client, timeout time.
 	}
 	following := m.Names(mirrorconfig.Following)
 	say(n.cmd, "mirror %s copies %s: %s", n.name, text.Count(len(following), "topic"), cmp.Or(text.List(following, maxListedNames), "none"))
+	// Without arguments, this lists all topics that do not follow.
 	warn(n.cmd, m.NotFollowingExcept().Lines()...)
 	if m.GroupsListed > 0 { // the source has groups to copy
 		n.warnOfStreams(ctx, cl, timeout)

@@ -60,7 +60,7 @@ func runFailover(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, bef
 	if err := s.EndACLs(ctx); err != nil {
 		return err
 	}
-	if err := s.EndSearch(ctx); err != nil {
+	if err := s.EndSearch(ctx); err != nil { // stops looking for new topics at the source, if all topics are switched
 		return err
 	}
 	everyTopic := func(string) bool { return true }
@@ -79,8 +79,8 @@ func sayExpectedLosses(cmd *cobra.Command, before *mirrors.Mirror) {
 			say(cmd, "%s: %s", t.Name, lastLag(t))
 		}
 	}
-	warn(cmd, before.AheadNote()...)
-	warn(cmd, before.BacklogNotes()...)
+	warn(cmd, before.AheadNote()...)    // groups whose offsets are higher here than at the source
+	warn(cmd, before.BacklogNotes()...) // queues that may skip their backlog
 
 	notCopying := before.NotFollowingExcept()
 	warn(cmd, notCopying.Lines()...)

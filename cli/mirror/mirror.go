@@ -1,6 +1,8 @@
-// Package mirror has the command "mirror". The top-level package mirror defines the words of mirrors. A topic "follows" while
-// it is being copied from the source. It is then "closed": it refuses producers. A fenced topic neither takes writes nor
-// follows, because the other cluster has taken over from it.
+// Package mirror has the command "mirror". The top-level package mirror defines the words of mirrors. A topic "follows" while it is
+// being copied from the source. It is then "closed": it refuses producers. A fenced topic neither takes writes nor follows, because the
+// other cluster has taken over from it. A switch ("promote" or "failover") makes topics take writes here. A drill is a fail-over that
+// is undone afterwards. A fork is the offset at which the logs of the two clusters begin to differ. An obstacle is a reason why a
+// command cannot go on; a lasting one needs an operator.
 package mirror
 
 import (
@@ -106,8 +108,8 @@ func clientOptions(timeout time.Duration) []kgo.Opt {
 	}
 }
 
-// failure returns the error "what: cause". err may be a list of obstacles, the things that keep a command from going on.
-// The first is then the cause, and the others are printed as warnings.
+// failure returns the error "what: cause". err may be a list of obstacles. The first is then the cause, and the others are printed as
+// warnings.
 func failure(cmd *cobra.Command, what string, err error) error {
 	if obstacles, ok := errors.AsType[mirrors.Obstacles](err); ok {
 		lines := obstacles.Lines()

@@ -84,7 +84,7 @@ func finishPromotion(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch,
 		return exit.With(exit.Failed,
 			failure(cmd, "the promoted topics take writes, but this cluster may lack records (gracchus mirror failover accepts that)", err))
 	}
-	if err := s.EndSearch(ctx); err != nil {
+	if err := s.EndSearch(ctx); err != nil { // stops looking for new topics at the source, if all topics are switched
 		return err
 	}
 	if s.Fence == nil {
@@ -105,10 +105,10 @@ func warnBeforePromotion(cmd *cobra.Command, m *mirrors.Mirror) {
 	hasMembersHere := func(g mirrorstatus.Group) bool { return g.MembersHere }
 	warn(cmd, m.GroupNote("these groups still have members at the source, whose later commits are not copied", hasMembersAtSource)...)
 	warn(cmd, m.GroupNote("these groups have members here, and keep their own offsets", hasMembersHere)...)
-	warn(cmd, m.AheadNote()...)
+	warn(cmd, m.AheadNote()...) // groups whose offsets are higher here than at the source
 	warn(cmd, m.BacklogNotes()...)
 	warn(cmd, m.GroupProblems().Lines()...)
 	warn(cmd, m.NotFollowingExcept().Lines()...)
 	warn(cmd, m.DeletedBeforeCopy().Lines()...)
-	warn(cmd, m.Expired().Lines()...)
+	warn(cmd, m.Expired().Lines()...) // records that retention has deleted only here
 }

@@ -1,10 +1,14 @@
 // Package moves carries out plans that move replicas, with the requests of Kafka's protocol. It keeps no state of its own: the
-// controller knows the running moves, and the configurations show which throttles are set. A command on any host can therefore
-// finish what another has begun. ¶ The package uses these words: • A move is the reassignment of one partition, from the
-// replicas From to the replicas To. • The throttle limits the rate at which new replicas fetch. It consists of a rate on each
-// broker, and a list of throttled replicas ("partition:broker") on each topic. Both exist for two sides: leader and follower. •
-// A note saves a value for a later command, such as one that the operator had set before a move. It is a property in the
-// configuration that all brokers share.
+// controller knows the running moves, and the configurations show which throttles are set. A command on any host can therefore finish
+// what another has begun.
+//
+// The package uses these words:
+//
+//   - A move is the reassignment of one partition, from the replicas From to the replicas To.
+//   - The throttle limits the rate at which new replicas fetch. It consists of a rate on each broker, and a list of throttled
+//     replicas ("partition:broker") on each topic. Both exist for two sides: leader and follower.
+//   - A note saves a value for a later command, such as one that the operator had set before a move. It is a property in the
+//     configuration that all brokers share.
 //
 // The package is not a public API: it may change in any release.
 package moves
@@ -56,7 +60,7 @@ func (c controller) Request(ctx context.Context, req kmsg.Request) (kmsg.Respons
 	return c.broker(resp.ControllerID).Request(ctx, req)
 }
 
-// RunningMoves returns the moves that the controller has, in order. Their Bytes are 0.
+// RunningMoves returns the moves that the controller has, sorted by partition. Their Bytes are 0.
 func (c Cluster) RunningMoves(ctx context.Context) ([]plan.Move, error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.TimeoutMillis = c.timeoutMillis()

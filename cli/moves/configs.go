@@ -43,7 +43,7 @@ func (c Cluster) describe(
 	return all, nil
 }
 
-const maxDescribed = 1000
+const maxDescribed = 1000 // resources in one request
 
 // describeAtOnce is describe with a single request.
 func (c Cluster) describeAtOnce(

@@ -23,7 +23,7 @@ func (c Cluster) Deletions(ctx context.Context) ([]replicastatus.Deletion, error
 	})
 }
 
-// releaseOnce lets the deletions go on without a broker, as far as it is down or has deleted its replicas. It returns the deletions
+// releaseOnce lets the deletions go on without a broker, if that broker is down or has deleted its replicas. It returns the deletions
 // that still need the broker.
 func (c Cluster) releaseOnce(ctx context.Context, broker int32) ([]replicastatus.Deletion, error) {
 	all, err := c.askController(ctx, func(ctx context.Context, controller int32) ([]replicastatus.Deletion, error) {
@@ -45,7 +45,7 @@ func (c Cluster) ReleaseFromDeletions(ctx context.Context, broker int32) error {
 		if len(left) == 0 {
 			return nil
 		}
-		var stuck []replicastatus.Deletion // without the other brokers for which they wait
+		var stuck []replicastatus.Deletion // the deletions that are stuck at this broker; each names only this broker
 		for _, d := range left {
 			if slices.Contains(d.Stuck, broker) {
 				stuck = append(stuck, replicastatus.Deletion{Topic: d.Topic, Stuck: []int32{broker}})

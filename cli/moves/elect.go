@@ -23,7 +23,7 @@ func (c Cluster) Elect(ctx context.Context, ids []plan.ID) error {
 		topics[i] = id.Topic
 	}
 	topics = slices.Compact(topics)
-	// Wait until the metadata of every running broker shows the preferred leaders.
+	// Wait until the metadata of every running broker shows the preferred leaders. awaitBrokers repeats the function after an error.
 	err := c.awaitBrokers(ctx, func(broker int32) error {
 		s, err := c.metadata(ctx, c.broker(broker), topics...)
 		if err != nil {

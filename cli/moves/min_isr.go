@@ -20,10 +20,10 @@ import (
 
 // MinISRKeeper keeps the internal topics writable while they get replicas, and raises their min.insync.replicas afterwards.
 //
-// A partition with fewer replicas than min.insync.replicas takes writes if all of them are in sync. But a new replica counts from
-// the start of its move, so the partition would refuse writes until that replica has caught up. That would stop groups and
-// transactions. So the topic gets its present number of replicas as min.insync.replicas for the time of the move, which is what the
-// brokers require anyway.
+// A partition with fewer replicas than min.insync.replicas takes writes if all of them are in sync. But a new replica counts from the
+// start of its move, so the partition would refuse writes until that replica has caught up. That would stop groups and transactions. So
+// the topic gets its present number of replicas as min.insync.replicas for the time of the move, which demands as many in-sync replicas
+// as before.
 type MinISRKeeper struct{ cluster Cluster }
 
 const minISRName = internaltopic.MinInSyncSetting
@@ -153,8 +153,8 @@ func (c Cluster) ReadMinISR(ctx context.Context, s *State, topics []string) erro
 	return err
 }
 
-// lower lowers min.insync.replicas of the internal topics that would refuse writes during these moves, which must be sorted
-// and add replicas. For a user without the rights, the moves begin all the same.
+// lower lowers min.insync.replicas of the internal topics that would refuse writes during these moves. The moves must be sorted, and
+// each must add a replica. For a user without the rights, the moves begin all the same.
 func (k MinISRKeeper) lower(ctx context.Context, transfers []plan.Move) error {
 	internal := lists.Filter(transfers, func(m plan.Move) bool { return protocol.IsOwnTopic(m.Topic) })
 	for _, topic := range topicsOf(internal) {

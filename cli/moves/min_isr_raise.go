@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// This file raises min.insync.replicas of internal topics after their moves. The command that has planned that may not live so
-// long. So it saves the changes as notes, and the command that sees the moves end carries them out.
+// This file raises min.insync.replicas of internal topics after their moves. The command that starts the moves may exit before they
+// end. So it saves the changes as notes, and the command that sees the moves end carries them out.
 
 // saveRaises writes the notes for the changes of a plan. It returns their names.
 func (k MinISRKeeper) saveRaises(ctx context.Context, changes []plan.MinISRChange) (names []string, err error) {

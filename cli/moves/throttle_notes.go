@@ -55,7 +55,7 @@ func (n note) broker() (int32, bool) {
 
 type notes []note
 
-// withoutSettingsOf returns the notes that are new: it drops a note if the list stored has a note about the same setting.
+// withoutSettingsOf returns the notes that are new: it drops a note if one of the stored notes is about the same setting.
 func (all notes) withoutSettingsOf(stored notes) notes {
 	return slices.DeleteFunc(slices.Clone(all), func(n note) bool {
 		return slices.ContainsFunc(stored, func(s note) bool { return s.kind == n.kind && s.resource == n.resource && s.side == n.side })

@@ -74,5 +74,5 @@ func (v *progressView) erase() {
 	}
 	v.timer = nil
 	v.wait = v.first
-	v.screen.Print("")
+	v.screen.Print("") // erases the line of progress
 }

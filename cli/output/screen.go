@@ -69,7 +69,7 @@ func (s *Screen) Print(text string) {
 // Follow shows the progress of a broker's start until ctx ends. It polls the given function for the text to show.
 // A start that takes less than a second shows nothing.
 func (s *Screen) Follow(ctx context.Context, starting func() string) {
-	defer s.Print("")
+	defer s.Print("") // erases the line of progress
 	const firstWait, interval = time.Second, 200 * time.Millisecond
 	wait := firstWait
 	for {

@@ -135,6 +135,6 @@ func JSON(out io.Writer, value any) error {
 	if IsTerminal(out) {
 		w.Printable = func(r rune) bool { return r == '\n' || IsPrintable(r) }
 	}
-	w.Decoded(document.Bytes())
+	w.Decoded(document.Bytes()) // writes the JSON, and escapes what w.Printable rejects
 	return w.Out.Flush()
 }

@@ -1,4 +1,6 @@
-// Package records has the commands "produce" and "consume".
+// Package records has the commands "produce" and "consume". They use another package named records, whose Reader fetches spans. A span
+// is the offsets of one partition from Next up to, but not including, End. If End is records.Follow, the reading never ends. A queue is
+// a share group, and a worker is one of its members.
 package records
 
 import (
@@ -17,7 +19,7 @@ import (
 // ConsumeCommand returns the command "consume".
 func ConsumeCommand() *cobra.Command { return CustomConsumer{}.Command() }
 
-// Command returns the command "consume" with these changes.
+// Command returns the command "consume", changed as custom says.
 func (custom CustomConsumer) Command() *cobra.Command {
 	f := consumeFlags{skipCommits: custom.SkipCommits, allowLeaderless: custom.AllowLeaderless, onAssigned: custom.Assigned}
 	var format, delimiter string

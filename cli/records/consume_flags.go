@@ -31,8 +31,8 @@ type consumeFlags struct {
 	queue                string
 	isolation            string
 	maxBatchBytes        int
-	skipCommits          bool   // it has no flag; see CustomConsumer
-	allowLeaderless      bool   // it has no flag either
+	skipCommits          bool // this field and the next two have no flag; CustomConsumer explains them
+	allowLeaderless      bool
 	onAssigned           func() // may be nil
 }
 

@@ -21,8 +21,8 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 )
 
-// consumeGroup runs "gracchus consume --group". It commits only what was printed. The client library kgo only keeps the membership
-// and commits offsets. Its callbacks tell a member which partitions to read.
+// consumeGroup runs "gracchus consume --group". It commits only what was printed. The client library kgo only keeps the membership and
+// commits offsets. Its callbacks tell the type member, which fetches and prints, which partitions to read.
 func consumeGroup(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f consumeFlags, topics []string, p *printer) error {
 	if err := checkTopics(cmd, c, topics); err != nil {
 		return err

@@ -11,9 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/records"
 )
 
-// "consume --last" reads twice. The first pass finds the newest records and their order, and keeps no contents.
-// The second pass reads and prints them in chunks. That bounds the memory, however many records are wanted.
-// A records.Span is the range of offsets in one partition from Next up to, but not including, End.
+// "consume --last" reads twice. The first pass finds the newest records and their order, and keeps no contents. The second pass reads
+// and prints them in chunks. That bounds the memory, however many records are wanted.
 
 // lastBytes limits the size of a chunk. A larger record is a chunk by itself.
 const lastBytes = 32 << 20

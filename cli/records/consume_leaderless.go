@@ -15,8 +15,8 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 )
 
-// spansWithLeaderless is like spans, but lists only the offsets of the chosen partitions that have a leader. The reader finds the
-// beginning of the others when they get one. With --partition or --offset, a chosen partition without a leader is an error.
+// spansWithLeaderless is like spans, but lists only the offsets of the chosen partitions that have a leader. The reader finds where to
+// begin in the other partitions when they get a leader. With --partition or --offset, a chosen partition without a leader is an error.
 func (r spanFinder) spansWithLeaderless(ctx context.Context, warnings io.Writer) ([]records.Span, error) {
 	topics, err := admin.ExistingTopics(ctx, r.Admin, r.topics)
 	if err != nil {
@@ -27,7 +27,7 @@ func (r spanFinder) spansWithLeaderless(ctx context.Context, warnings io.Writer)
 		beginning = oldestOffset
 	}
 	choosesPartitions := len(r.flags.partitions) > 0
-	led := partitionLister{client: r.Client, partitions: map[string][]int32{}}
+	led := partitionLister{client: r.Client, partitions: map[string][]int32{}} // the partitions with a leader
 	var leaderless []records.Span
 	for _, t := range topics.Sorted() {
 		for _, p := range t.Partitions.Sorted() {

@@ -19,9 +19,9 @@ func checkTopics(cmd *cobra.Command, c *connect.Flags, topics []string) error {
 	})
 }
 
-// consumePartitions prints the records of topics without a consumer group. It turns the flags into one span for each
-// partition: the offsets [Next, End). Normally End is records.Follow, which means that the reading never ends. With f.exit or
-// f.last, End is the partition's present end. With f.until, it is the offset of that time.
+// consumePartitions prints the records of topics without a consumer group. It turns the flags into one span for each partition.
+// Normally its End is records.Follow. With f.exit or f.last, End is the partition's present end. With f.until, it is the offset of that
+// time.
 func consumePartitions(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f consumeFlags, topics []string, p *printer) error {
 	cl, err := c.Connect(cmd, records.ReaderOptions()...)
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 )
 
-// Quiet is how long a member of a group waits for further records before --exit ends it. The wait is needed because the group
-// may assign it more partitions. Tests shorten it.
+// Quiet is how long a member of a group waits for further records before --exit ends it. The wait is needed because the group may
+// assign more partitions to the member. Tests shorten the wait.
 var Quiet = QuietForUsers
 
 // QuietForUsers is the value of [Quiet] outside of tests.

@@ -26,7 +26,7 @@ type produceFlags struct {
 	format                             string
 	acks, compression                  string
 	verbose                            bool
-	timer                              timerFlags
+	timer                              timerFlags // --delay and --at
 	custom                             CustomProducer
 
 	hasKey, hasPartition, hasDelimiter, hasNull bool // whether each of these flags is given
@@ -36,7 +36,7 @@ type produceFlags struct {
 // ProduceCommand returns the command "produce".
 func ProduceCommand() *cobra.Command { return CustomProducer{}.Command() }
 
-// Command returns the command "produce" with these changes.
+// Command returns the command "produce", changed as custom says.
 func (custom CustomProducer) Command() *cobra.Command {
 	f := produceFlags{custom: custom}
 	produce := &cobra.Command{

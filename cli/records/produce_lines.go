@@ -106,5 +106,5 @@ func (f *produceFlags) complete(r *kgo.Record) {
 	}
 	r.Partition = f.partition // the producer uses it only if --partition is given
 	r.Headers = append(r.Headers, f.parsedHeaders...)
-	f.timer.apply(r)
+	f.timer.apply(r) // adds the header for --delay or --at
 }

@@ -164,6 +164,7 @@ func (f *createFlags) settings(cmd *cobra.Command) (map[string]string, error) {
 	return configs, nil
 }
 
+// printNext prints commands to try.
 func printNext(out io.Writer, c *connect.Flags, t *relays.Topic) {
 	// The sample record has no key. It goes to the route with the condition #, which matches all records, or else to the
 	// alternate topic.

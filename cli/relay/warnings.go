@@ -12,8 +12,8 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 )
 
-// warnOfLostRelays warns of topics that were relay topics, but have lost those settings when the cluster's metadata was restored
-// from a backup. Such topics are missing from the list of relay topics. It reports whether there are any.
+// warnOfLostRelays warns of topics that have lost their relay settings when the cluster's metadata was restored from a backup. Such
+// topics are missing from the list of relay topics. It reports whether there are any.
 func warnOfLostRelays(ctx context.Context, cl connect.Cluster, out io.Writer, q admin.TopicQuery) bool {
 	if len(q.Metadata.Brokers) == 0 {
 		return false

@@ -40,7 +40,7 @@ func (h health) exitCode(requireSafe bool) int {
 	return 0
 }
 
-// restore returns the decisions that the operator still has to make after a restore from a backup. /readyz lists them.
+// restore returns the problems that await the operator's decision after a restore from a backup. /readyz lists them.
 func (h health) restore() []diagnose.Problem {
 	var ready struct {
 		Restore []diagnose.Problem `json:"restore"`

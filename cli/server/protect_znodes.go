@@ -36,7 +36,7 @@ lacks that setting or is another user. You can repeat it.`,
 			ctx, cancel := progress.WithTimeout(cmd.Context(), cmdline.ZooKeeperLimit)
 			defer cancel()
 			ctx, eraseProgress := output.ShowProgress(ctx, cmd.ErrOrStderr())
-			place, znodes, err := broker.ProtectZnodes(ctx, settings, cmdline.ErrorLog())
+			place, znodes, err := broker.ProtectZnodes(ctx, settings, cmdline.ErrorLog()) // place says where ZooKeeper is
 			eraseProgress()
 			if err != nil {
 				return err

@@ -34,7 +34,7 @@ type Described struct {
 
 	InheritedConfig map[string]string       `json:"inheritedConfig,omitempty"` // what is set for all brokers or one, and not in a file
 	Tiered          *diagnose.TierRetention `json:"tiered,omitempty"`
-	ProtectedBy     string                  `json:"protectedBy,omitempty"` // a rule for topics; also "" if the user may not read the rules
+	ProtectedBy     string                  `json:"protectedBy,omitempty"` // the topic rule that protects it; "" if none, or if the rules are unreadable
 }
 
 type describedPartition struct {
@@ -47,7 +47,7 @@ type describedPartition struct {
 
 	// EligibleLeaders are outside of the ISR, but have all committed records.
 	EligibleLeaders []int32 `json:"eligibleLeaders,omitempty"`
-	// Wait is set while the partition waits.
+	// Wait is set while the partition waits for absent replicas.
 	Wait   *describedWait  `json:"wait,omitempty"`
 	Tiered *describedTiers `json:"tiered,omitempty"`
 }

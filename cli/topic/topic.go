@@ -1,7 +1,7 @@
 // Package topic has the command "topic".
 //
-// A partition waits if it serves nobody until absent replicas return, because they may have records that the others lack. Its
-// metadata may name a leader all the same. An unclean election ends the wait.
+// A partition "waits" while it serves nobody, because absent replicas may have records that the others lack. Its metadata may name a
+// leader all the same. An unclean election ends the wait.
 package topic
 
 import (

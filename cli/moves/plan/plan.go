@@ -1,9 +1,12 @@
-// Package plan decides which replicas move to which brokers. It is pure: the same cluster always gives the same plan. ¶ The
-// package uses these words: • An [assignment] is the working state of a plan. A node is a broker in it. A partition has its
-// present brokers in the field before, and its planned ones in the field assigned, with the preferred leader first. • The
-// targets are the brokers that are allowed to get replicas. • The weight of a replica is its partition's size, or 0 if that is
-// tiny. The weight of a broker is the sum over its replicas. • A partition is pinned if it has no leader, or a replica on a
-// broker that does not run. The plan must not change it.
+// Package plan decides which replicas move to which brokers. It is pure: the same cluster always gives the same plan.
+//
+// The package uses these words:
+//
+//   - An [assignment] is the working state of a plan. A node is a broker in it. A partition has its present brokers in the field
+//     before, and its planned ones in the field assigned, with the preferred leader first.
+//   - The targets are the brokers that are allowed to get replicas.
+//   - The weight of a replica is its partition's size, or 0 if that is tiny. The weight of a broker is the sum over its replicas.
+//   - A partition is pinned if it has no leader, or a replica on a broker that does not run. The plan must not change it.
 //
 // The package is not a public API: it may change in any release.
 package plan
@@ -131,7 +134,6 @@ func Balance(c Cluster, excluded []int32) (Plan, error) {
 	}
 	a.setTargets(func(id int32) bool { return !slices.Contains(excluded, id) })
 	for _, p := range a.partitions {
-		// A partition stays as it is if it has no leader, or has a replica on a broker that does not run.
 		p.pinned = p.presentLeader < 0 || slices.ContainsFunc(p.assigned, func(n *node) bool { return !n.alive })
 	}
 	a.balanceRacks()
@@ -151,6 +153,7 @@ func Decommission(c Cluster, ids []int32) (Plan, error) {
 		return Plan{}, err
 	}
 	a.setTargets(func(id int32) bool { return !slices.Contains(ids, id) })
+	// drain empties these brokers. Its last argument chooses among the new places of a replica.
 	if err := a.drain(func(n *node) bool { return slices.Contains(ids, n.ID) }, lessLoaded); err != nil {
 		return Plan{}, err
 	}

@@ -33,8 +33,7 @@ func (a *assignment) plan(elections bool) (Plan, error) {
 	return plan, nil
 }
 
-// needsElection reports whether the preferred leader does not lead, although it is in sync and the plan may give its broker
-// replicas (isTarget).
+// needsElection reports whether the preferred leader does not lead, although it is in sync and its broker is a target.
 func (p *partition) needsElection() bool {
 	preferred := p.assigned[0]
 	return !p.pinned && preferred.isTarget && p.presentLeader != preferred.ID && slices.Contains(p.ISR, preferred.ID)
