@@ -66,7 +66,7 @@ type acquisition struct {
 
 	// Why beginAcquire has held records back.
 	withheld          bool // the filter has left out a last delivery or an extra delivery
-	renewsLease       bool // it has requested a renewal of the lease
+	renewsLease       bool // beginAcquire has requested a renewal of the lease
 	awaitsCoordinator bool // deliveries were waiting for a response of the share coordinator
 
 	needsStep bool // the share-partition has changed, so partition.step must start the work that is now due
@@ -116,7 +116,7 @@ func (f *finder) acquireOnce(s *session, limits *acquireLimits, got *acquisition
 	got.withheld = got.withheld || lookup.Withheld
 	got.renewsLease = got.renewsLease || lookup.RenewsLease
 	switch {
-	case lookup.NeedsKeys:
+	case lookup.NeedsKeys: // an ordered queue must know the keys before it can choose
 		if err := f.addKeys(&lookup, rules); err != nil {
 			return false, err
 		}

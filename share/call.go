@@ -91,7 +91,7 @@ func (c *Call) applyRequest(s *session, req *Request) (work followUp, err error)
 	cleanStop := s.newCleanStop(req, rules)
 	work.acknowledged = c.acknowledge(s, req, &rights, work.prefetch, cleanStop)
 	if len(work.acknowledged) > 0 {
-		s.exclusive.acknowledged() // tells the member's state machine that this member works
+		s.exclusive.acknowledged() // matters for exclusive deliveries: the member is alive and works
 	}
 	if closes {
 		s.cleanStop = cleanStop

@@ -25,7 +25,7 @@ func (c *Call) collect() Response {
 	c.fetch.parts = nil
 	c.fetch.firstDeliveries = nil
 	if f := &c.fetch; f.prefetch != nil {
-		// Note the time of this response. Some clients fetch from one broker at a time. A long gap until their next fetch shows that
+		// Note the time of this response. Some clients fetch from one broker at a time. A long pause until their next fetch shows that
 		// they get records elsewhere, and should not be kept waiting here.
 		f.prefetch.roundRobin.end(f.session.manager.now())
 		f.prefetch = nil

@@ -13,7 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/member"
 )
 
-// This file sends claims, and foreign_claims.go receives them. The member's state machine, s.exclusive.machine, decides when a claim ends.
+// This file sends claims, and foreign_claims.go receives them. The member's state machine, s.exclusive.machine, decides when a claim
+// ends.
 
 func (s *session) startRepeating(ctx context.Context, id member.ClaimID) {
 	s.manager.spawn(func() { s.repeatClaim(ctx, id) })

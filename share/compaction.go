@@ -9,8 +9,8 @@ import (
 // the wait is over, and until then the removed record would block the later records of its key. This file finds such records
 // earlier.
 
-// followCompaction starts a check if the log was compacted since the last one. While compaction is paused, as it always is for a tiered
-// log, no check starts. A fetch then finds any removed records later.
+// followCompaction starts a search for removed records if the log was compacted since the last search. While compaction is paused, as
+// it always is for a tiered log, no search starts. A fetch then finds any removed records later.
 func (s *sweeper) followCompaction() {
 	log, err := s.leadership.Log()
 	if err != nil || !s.rules().OrderByKey || log.Compactor.Paused() {

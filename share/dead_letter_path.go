@@ -8,8 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
-// A group can read a dead letter topic, and give a dead letter up in turn. Each such further dead letter is a "hop". This file
-// keeps hops from forming a loop.
+// A group can read a dead letter topic, and so make a dead letter from a dead letter. Each such step is a "hop". This file keeps hops
+// from forming a loop.
 //
 // Only a dead letter that is made by a hop gets a path header. If a record goes from the topic jobs to dead1 and then to dead2, the
 // dead letter in dead1 has no path, and the one in dead2 has "dead1,dead2". A path ends with the topic that its dead letter is in.

@@ -71,7 +71,7 @@ func (w *deadLetterWriter) dropLooping(letters []deadLetter, topic string) []dea
 	return kept
 }
 
-// targetCheckInterval is how long a dead letter topic counts as valid after a check in ZooKeeper.
+// targetCheckInterval is how long a dead letter topic counts as valid after it was looked up in ZooKeeper.
 const targetCheckInterval = time.Second
 
 // checkedTopic is the last successful check of a dead letter topic. The share-partition keeps it from one writer to the next.

@@ -42,6 +42,14 @@
 //   - A member abandons its very first record if it stops without finishing it. That record may make every worker exit, so the
 //     next new member begins with an exclusive delivery.
 //
+// In the code:
+//
+//   - A [Call] is a request in progress. Its fetch makes attempts to acquire records, and waits between them.
+//   - The type partition is a share-partition. Its finder looks records up in the log, with a logReader and a batchScanner.
+//   - The rules are a group's settings. A holder is the number of a session, as the owner of locks.
+//   - A gap is any range of offsets without records, also after a compaction.
+//   - A time of the type time.Duration counts from the start of the Manager.
+//
 // # Concurrency
 //
 // A share-partition has no goroutine, except while it loads, writes dead letters, lets records expire or follows a

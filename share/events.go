@@ -5,9 +5,10 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// This file passes events to the state machine of a share-partition: its life cycle, appends, waiting fetches, responses of
-// the share coordinator, and dead letters. The files events_*.go have the events about records. Package machine documents each
-// event. Most methods here take the lock, pass their event, and carry out the effects when they unlock.
+// This file passes events to the state machine of a share-partition: its life cycle, appends, waiting fetches, responses of the share
+// coordinator, and dead letters. The files events_*.go have the events about records. Package machine documents each event. Most
+// methods here take the lock, pass their event with p.input() (the time, the rules and the log's offsets), and carry out the effects
+// when they unlock.
 
 // Changed implements replica.Watcher: the replica calls it when the partition may have changed. Changed must not block, so it
 // returns any further work as a function for the replica to call afterwards. nil means that there is none.
@@ -17,7 +18,7 @@ func (p *partition) Changed(uint32, bool) func() {
 	if _, err := p.leadership.Log(); err != nil {
 		return p.checkLeadership
 	}
-	if p.awaited.Load() {
+	if p.awaited.Load() { // fetches wait for records
 		return p.wakeFunc // p.wake, stored to save an allocation
 	}
 	return nil
@@ -96,6 +97,7 @@ func (p *partition) validateState() {
 	p.machine.Validate(p.input())
 }
 
+// step starts the work that is due, such as a write of the changes.
 func (p *partition) step() {
 	p.mu.Lock()
 	defer p.unlockAndRunEffects()

@@ -12,7 +12,7 @@ import (
 // stay locked, so that giveBack can undo their deliveries.
 //
 // A member is assumed to work in the order of delivery. So a record counts as processed if the member got it before an accepted or
-// rejected one. So does the record at failedOffset, which is blamed for the stop. failedOffset may be queue.NoOffset.
+// rejected one. The record at failedOffset, which is blamed for the stop, counts as processed too. failedOffset may be queue.NoOffset.
 func (p *partition) withoutUnprocessed(h queue.Holder, acks []Ack, failedOffset int64) []Ack {
 	p.mu.Lock()
 	defer p.unlockAndRunEffects()

@@ -9,9 +9,8 @@ import (
 // The state machine in package member decides on exclusive deliveries. This file gathers the facts that each decision needs, and
 // acquires the record. claim_sender.go sends the claim to the other brokers.
 
-// acquireUnlessClaimed runs one attempt of a fetch to acquire records. A fetch that waits makes several attempts. A member without a
-// claim gets records as usual. A claimed member gets at most the one record of the claim. If records are held back from the member,
-// the attempt sets f.withheld, which shortens the wait of the fetch.
+// acquireUnlessClaimed runs one attempt of a fetch. A member without a claim gets records as usual. A claimed member gets at most the
+// one record of the claim. If records are held back from the member, the attempt sets f.withheld, which shortens the wait of the fetch.
 func (f *fetch) acquireUnlessClaimed() {
 	s := f.session
 	plan := s.exclusive.beginAttempt()

@@ -29,6 +29,7 @@ func (es *exclusiveState) unlock() {
 	es.mu.Unlock()
 }
 
+// beginAttempt says how the next attempt of a fetch must deal with claims.
 func (es *exclusiveState) beginAttempt() member.Plan {
 	es.lock()
 	defer es.unlock()
@@ -58,7 +59,7 @@ func (f *fetch) recordDeliveries(need member.Need) {
 	s := f.session
 	// firstDeliveries has the first acquired range of each share-partition.
 	response := member.Response[*partition]{Deliveries: f.firstDeliveries, Need: need}
-	// A sole record counts as exclusive until the member gets more.
+	// A "sole record" is in its last delivery, and is all that the member holds. It counts as exclusive until the member gets more.
 	if f.gotSoleRecord() {
 		response.SoleRecordIn = f.firstDeliveries[0].Partition
 	}
@@ -79,8 +80,8 @@ func (f *fetch) recordDeliveries(need member.Need) {
 	}
 }
 
-// gotSoleRecord reports whether the fetch has got a "sole record": a record at its delivery limit that happens to be all that the member
-// holds, in a cluster of one broker. Such a delivery is exclusive without a claim. The fetch must have records.
+// gotSoleRecord reports whether the fetch has got a sole record. Only a cluster of one broker can know that without a claim. The fetch
+// must have records.
 func (f *fetch) gotSoleRecord() bool {
 	s := f.session
 	deliveryCount := f.firstDeliveries[0].Count

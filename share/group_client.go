@@ -18,7 +18,8 @@ import (
 // describeTimeout limits the wait for other brokers.
 const describeTimeout = 2 * time.Second
 
-// GroupClient asks other brokers about share groups. It is safe for concurrent use.
+// GroupClient asks other brokers about share groups. Each question is a DescribeConfigs request, and its answer is a "report". It is
+// safe for concurrent use.
 type GroupClient struct {
 	View   *cluster.View
 	Sender peer.Sender

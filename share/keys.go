@@ -45,8 +45,8 @@ func (f *finder) addKeys(lookup *machine.Lookup, rules *queue.Rules) error {
 // keysAhead is the number of undelivered records whose keys readKeysAhead reads.
 const keysAhead = 20_000
 
-// readKeysAhead reads the keys of roughly the next keysAhead undelivered records, so that a report can show which keys block the
-// most records. readKeysAhead does nothing in a queue without order, and leaves errors to the next fetch.
+// readKeysAhead reads the keys of roughly the next keysAhead undelivered records, so that Peek can show which keys block the most
+// records. readKeysAhead does nothing in a queue without order, and leaves errors to the next fetch.
 func (f *finder) readKeysAhead() {
 	hasNewKeys := false
 	// The loop normally ends when the queue wants no more keys. maxReads ends it if the reads find few records.

@@ -8,8 +8,9 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// A fetch skips a gap (record.Gap) like any other batch without records. But the stored state may still name jobs that the log has lost.
-// Such a job would keep the start offset back until its retry is due, or get a dead letter without content. So a load archives them.
+// A log marks the offsets that it has lost with a gap (record.Gap). A fetch skips that like any other batch without records. But the
+// stored state may still name jobs that the log has lost. Such a job would keep the start offset back until its retry is due, or get a
+// dead letter without content. So a load archives them.
 
 var errGapNotCommitted = errors.New("the in-sync replicas do not have the gap of the lost records yet")
 

@@ -22,9 +22,9 @@ type Manager struct {
 	sessions sessions
 	// refusedSessions counts the sessions that were refused because of MaxSessions.
 	refusedSessions budget.Shortages
-	claims          foreignClaims
-	silences        silences
-	batches         *batchCache // decoded batches of the logs
+	claims          foreignClaims // the members that other brokers have claimed
+	silences        silences      // the brokers that have not responded to this broker's last claim
+	batches         *batchCache   // decoded batches of the logs
 	// deadLetterSlots limits the share-partitions that hold dead letters in memory.
 	deadLetterSlots *budget.Slots
 	// These limit the log lines about refused sessions, and about errors of DescribeGroups and SendClaim.

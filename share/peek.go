@@ -13,11 +13,12 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// maxMemberBytes limits the length of a member's id in a report, because clients may choose very long ids.
+// maxMemberBytes limits the length of a member's id in the result of Peek, because clients may choose very long ids.
 const maxMemberBytes = 255
 
 var errLoading = errors.New("the leader has not loaded the state from the share coordinator yet")
 
+// jobStates maps the queue's states of a job to their names in the result of Peek.
 var jobStates = map[queue.JobState]sharestatus.JobState{
 	queue.JobReady:     sharestatus.JobReady,
 	queue.JobAcquired:  sharestatus.JobUnacknowledged,

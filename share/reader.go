@@ -142,7 +142,7 @@ func (rd *logReader) selectFirstRun(r Range, wanted int64, limits *acquireLimits
 		return run, false, err
 	}
 	if !hasBatch {
-		rd.selected.GapFrom = r.First // makes fetches stop here until the log grows
+		rd.selected.GapFrom = r.First // no whole batch follows, so fetches stop here until the log grows
 		return run, false, nil
 	}
 	// readExpired ends at the first deliverable record. If the header already shows one, the batch need not be decoded.

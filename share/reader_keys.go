@@ -21,8 +21,8 @@ const (
 	readsPerBatch = 64
 )
 
-// keyRuns collects the result of one read. A run is a range of offsets of one kind: they have hashes, they are skipped, or their
-// batch cannot be decoded (Unreadable). The runs follow each other without a gap.
+// keyRuns collects the result of one read. A run is a range of offsets of one kind: they have hashes, they are skipped, or their batch
+// cannot be decoded (Unreadable). Each run begins where the previous one ends.
 type keyRuns struct {
 	runs    []queue.KeyRun
 	hashes  []uint64 // the array that the Hashes of all runs point into

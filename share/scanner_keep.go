@@ -2,8 +2,9 @@ package share
 
 import "github.com/gracchus-mq/gracchus/storage/commitlog"
 
-// This file collects the batches of a scan that the response needs, as file ranges where possible. A range holds a reference to
-// its file until it is released.
+// sc.openRange is the range of a log file that a batchScanner has opened, and sc.current is the batch at which it stands. This file
+// collects the batches that the response needs, as file ranges where possible. A range holds a reference to its file until it is
+// released.
 
 // keptBatches has the batches that a scan keeps for a response. Consecutive batches of a file form one Part. The last
 // part grows while the scanner keeps further batches.

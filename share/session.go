@@ -30,7 +30,7 @@ type session struct {
 	byID      map[PartitionID]*entry
 	rotation  int         // counts fetches, so that each fetch begins with another partition
 	fetch     *Call       // the last fetch
-	pace      *memberPace // how fast the member works; nil unless the group has had settings for jobs
+	pace      *memberPace // how fast the member works; nil unless the group is or was a job queue
 	cleanStop *cleanStop  // set by a closing request that gives back unprocessed records (stop.go)
 
 	connection        uint64 // Connection.Number of the session's connection

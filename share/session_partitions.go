@@ -8,6 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
+// entry is a partition of a session.
 type entry struct {
 	id   PartitionID
 	part *partition // nil if it could not be attached

@@ -30,7 +30,7 @@ func (s *sweeper) isMirrored() bool {
 	return err == nil && !log.MirrorState().IsOrdinary()
 }
 
-// expireAll repeats expireOldest until that has found nothing for some time. The pause grows with each empty result.
+// expireAll repeats expireOldest until it has found nothing for some time. The pause grows with each empty result.
 //
 // One empty result is not enough. An expired record counts towards the group's limit of locked records until its dead letter is
 // written. At that limit, expireOldest finds nothing, although more records may have expired.

@@ -25,7 +25,7 @@ type sweeper struct {
 
 	isExpiring       atomic.Bool  // a goroutine runs expireAll
 	checksCompaction atomic.Bool  // a goroutine of followCompaction runs
-	checkedUpTo      atomic.Int64 // the offset up to which the log was compacted when the last complete check began
+	checkedUpTo      atomic.Int64 // the offset up to which the log was compacted when its last complete search began
 }
 
 // dependsOnTime reports whether the records of a queue change their states without a worker.

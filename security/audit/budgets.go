@@ -13,6 +13,7 @@ import (
 // This file limits the bytes of the lines about changes. Each user at each address has its own accounts, so a flood hides only
 // lines of its author. The client id does not count, because a client can choose a new one for each request.
 
+// kind is a kind of changes with its own account.
 type kind int
 
 const (
@@ -38,6 +39,7 @@ const (
 	reportAfter = time.Minute
 )
 
+// account identifies a budget of bytes. Its state is a balance.
 type account struct {
 	principal security.Principal
 	host      string

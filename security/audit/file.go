@@ -19,8 +19,8 @@ import (
 // file appends lines to a file. If the file is renamed or deleted, the next line goes to a new one,
 // so that logs can be rotated without a signal.
 //
-// A goroutine writes the lines, so requests do not wait for the disk. The file is "unusable" while it is full or cannot be
-// written. The broker then deletes nothing, because a client could otherwise erase its own lines with a flood.
+// A goroutine writes the lines, so requests do not wait for the disk. The file is "unusable" while it is full or cannot be written. The
+// broker deletes no old lines to make room, because a client could otherwise erase its own lines with a flood.
 type file struct {
 	path     string
 	maxBytes int64 // the size at which the file is full; 0 means no limit
@@ -145,6 +145,7 @@ func (f *file) write(open *os.File, lines []byte) *os.File {
 	return open
 }
 
+// rescue writes lines that the file has not taken to the broker's log.
 func (f *file) rescue(lines []byte) {
 	for line := range bytes.Lines(lines) {
 		f.log.Warn("a line is missing in the audit file", "line", string(bytes.TrimSpace(line)))

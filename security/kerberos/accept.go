@@ -25,6 +25,7 @@ import (
 // contains a session key. It also has an authenticator, which is encrypted with that key, and so proves that the ticket is the
 // client's own. If the client wants to authenticate the server too, the server responds with an AP-REP.
 
+// accepted is the result of checking an AP-REQ. Its wrapping signs and verifies the later messages.
 type accepted struct {
 	client   principal
 	response []byte // the AP-REP; nil if the client does not want one

@@ -5,7 +5,8 @@
 // gets tickets for other services.
 //
 // A realm is a Kerberos domain, and a key distribution center (KDC) issues its tickets. A keytab is a file with the secret keys of
-// principals. An authenticator is the encrypted timestamp with which a client proves that a ticket is its own.
+// principals. A client logs in to get a ticket-granting ticket (TGT), with which it asks for the tickets of services. An authenticator
+// is the encrypted timestamp with which a client proves that a ticket is its own.
 //
 // The library gokrb5 provides the encryption and the message formats. This package adds what gokrb5 lacks:
 //

@@ -17,7 +17,7 @@ import (
 // messages. The client answers with its signed choice. That is always noLayer, which leaves later messages as they are.
 
 type initiator struct {
-	first []byte
+	first []byte // the first token, with the ticket
 	wrapping
 	step int
 }

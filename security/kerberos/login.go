@@ -16,8 +16,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 )
 
-// To log in, an account proves to the KDC that it has its key, which is in a keytab file. It then gets a ticket-granting ticket
-// (TGT).
+// To log in, an account proves to the KDC that it has its key.
 
 // login returns the account's ticket-granting ticket, with which it asks for other tickets. It gets a new one before the
 // old one expires.

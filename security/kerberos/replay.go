@@ -17,7 +17,7 @@ const maxReplays = 1 << 19
 // dropped. If it had to be dropped early, the cache from then on accepts only authenticators that are newer than all
 // dropped ones. Clients whose clocks are behind then have to wait a little, but no authenticator can be repeated.
 type ReplayCache struct {
-	most int
+	most int // the most authenticators in each generation
 
 	mu           sync.Mutex
 	newer, older generation

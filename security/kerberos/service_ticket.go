@@ -16,12 +16,13 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 )
 
-// A KDC issues a ticket for a service to whoever presents a ticket-granting ticket (TGT) for its realm. The login gives an account
-// the TGT for its own realm. If the service is in another realm, each KDC on the path issues a TGT for the next one.
+// A KDC issues a ticket for a service to whoever presents a TGT for its realm. The login gives an account the TGT for its own realm. If
+// the service is in another realm, each KDC on the path issues a TGT for the next one.
 
 // ticketGranting is the first part of the names of KDCs: a TGT for the realm B is a ticket for the service krbtgt/B.
 const ticketGranting = "krbtgt"
 
+// maxRealms is how many realms may be on the way to a service.
 const maxRealms = 10
 
 // serviceTicket returns a ticket for a service. It asks for a new one each time, because the service may have changed its key. If no

@@ -64,6 +64,7 @@ func (a *Account) ticketOf(issued messages.Ticket, plain []byte, nonce int) (tic
 // Refused reports whether an error, such as that of NewClient, is a KDC's refusal. Another attempt would be refused too.
 func Refused(err error) bool { return errors.As(err, new(messages.KRBError)) }
 
+// explain adds advice to the usual refusals of a KDC.
 func explain(err error, client, service principal) error {
 	var refusal messages.KRBError
 	if !errors.As(err, &refusal) {

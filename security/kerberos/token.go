@@ -17,7 +17,7 @@ var oid = asn1.ObjectIdentifier{1, 2, 840, 113554, 1, 2, 2}
 
 // The kinds of tokens that begin an authentication (RFC 4121, section 4.1).
 const (
-	tokenAPReq = "\x01\x00" // AP-REQ: the client's ticketand its authenticator
+	tokenAPReq = "\x01\x00" // AP-REQ: the client's ticket and its authenticator
 	tokenAPRep = "\x02\x00" // AP-REP: the server's proof that it could read them
 )
 

@@ -40,6 +40,7 @@ var (
 	oidX509Certificate = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 9, 22, 1}
 )
 
+// pkcs12Content is what was found in the bags so far.
 type pkcs12Content struct {
 	*reader
 	keys         []pkcs12Key

@@ -12,10 +12,11 @@ import (
 	"github.com/gracchus-mq/gracchus/security/internal/pki"
 )
 
+// reader reads one key store or trust store, in any format.
 type reader struct {
 	passwords Passwords
-	readsKeys bool // false for a trust store
-	skipped   []error
+	readsKeys bool    // false for a trust store
+	skipped   []error // why certificates could not be parsed
 }
 
 var (

@@ -36,10 +36,10 @@ type keySet struct {
 
 	// What the attempts to read the keys have found.
 	keys    []jose.JSONWebKey
-	skipped []skippedKey
-	unknown unknownIDs // key ids that tokens have named, and that the issuer does not have
-	loaded  bool
-	err     error // why the last attempt has failed, nil after a success
+	skipped []skippedKey // the issuer's keys that cannot be used
+	unknown unknownIDs   // key ids that tokens have named, and that the issuer does not have
+	loaded  bool         // an attempt has succeeded
+	err     error        // why the last attempt has failed, nil after a success
 
 	// When attempts run.
 	running   *readAttempt  // nil between attempts
@@ -49,6 +49,7 @@ type keySet struct {
 	stopped   bool
 }
 
+// readAttempt is a goroutine that reads the keys once.
 type readAttempt struct {
 	done   chan struct{}
 	cancel context.CancelFunc

@@ -35,7 +35,7 @@ func (s *server) Step(message []byte) (response []byte, done bool, err error) {
 		if string(message) == separator {
 			return nil, false, s.refused
 		}
-		return nil, false, &sasl.AuthError{Cause: s.refused} // it has sent something else, and is not told the reason again
+		return nil, false, &sasl.AuthError{Cause: s.refused} // the client has sent something else, and is not told the reason again
 	}
 	if s.identity != (sasl.Identity{}) {
 		return nil, false, errors.New("the OAUTHBEARER client goes on after the last message")

@@ -39,7 +39,7 @@ type Source struct {
 
 	busy  *budget.Slots // a semaphore with one slot, which guards the fields below
 	token Token
-	renew time.Time
+	renew time.Time // when to get a new token
 }
 
 // NewSource takes the settings of the listener on which the broker authenticates, and the options of its

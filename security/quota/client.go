@@ -10,7 +10,7 @@ type Client struct {
 
 	// A counter measures the usage of all clients that share a quota. These fields cache the client's counter for each kind of
 	// quota. The cache is dropped when the client's names change, or any quota does.
-	generation uint64
+	generation uint64                   // the value of Clients.generation at the last look-up
 	found      [numClientKinds]bool     // whether the counter of each kind has been looked up
 	counters   [numClientKinds]*counter // nil if no quota applies
 }
@@ -54,7 +54,7 @@ func (c *Client) use(kind Kind, f func(k *counter, now int64) time.Duration) tim
 			return 0
 		}
 		k.mu.Lock()
-		if k.dropped {
+		if k.dropped { // it was removed as idle, so look it up again
 			k.mu.Unlock()
 			c.found[kind] = false
 			continue

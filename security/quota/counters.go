@@ -36,8 +36,8 @@ type counterKey struct {
 // counters has the counters in use. Its owner's lock guards it.
 type counters struct {
 	all     map[counterKey]*counter
-	sweepAt int // number of counters at which idle ones are dropped
-	swept   int64
+	sweepAt int              // number of counters at which idle ones are dropped
+	swept   int64            // when that was last done
 	shared  budget.Shortages // counts how often a client got no counter of its own, because of MaxCounters
 }
 

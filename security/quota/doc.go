@@ -1,6 +1,6 @@
-// Package quota computes how long clients are throttled, as Kafka 3.9 does. It has no goroutine and
-// sends nothing. The server reports what a client has used, and gets back a throttle time. The server
-// then stops reading from the client's connection for that time.
+// Package quota computes how long clients are throttled, as Kafka 3.9 does. It has no goroutine and sends nothing. The broker's server
+// reports what a client has used, and gets back a throttle time. The server then stops reading from the client's connection for that
+// time.
 //
 // # Cost
 //

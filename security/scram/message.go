@@ -94,7 +94,7 @@ func parseServerFirst(message string) (m serverFirst, err error) {
 	return m, nil
 }
 
-// clientFinal is the client's last message: c=header,r=nonce[,name=value]…,p=proof
+// clientFinal is the client's last message: c=header,r=nonce[,name=value]…,p=proof The proof signs the text of the messages so far.
 type clientFinal struct {
 	nonce        string
 	proof        []byte

@@ -58,6 +58,7 @@ type bufferedConn struct {
 	out chan []byte // the queued writes; closing it closes the pipe's end after they are sent
 }
 
+// maxWrites is more than the number of writes in a handshake.
 const maxWrites = 100
 
 func newBufferedConn(end net.Conn) bufferedConn {

@@ -17,7 +17,7 @@ type rules []rule
 // subject and changes nothing.
 type rule struct {
 	pattern     *regexp.Regexp
-	whole       *regexp.Regexp
+	whole       *regexp.Regexp // matches if pattern matches the whole subject
 	replacement javaregexp.Template
 	letters     func(string) string // to lower or upper case, nil if they stay
 }
@@ -106,7 +106,7 @@ func (rs rules) apply(subject string) (name string, ok bool) {
 		return subject, true
 	}
 	for _, r := range rs {
-		if r.pattern == nil {
+		if r.pattern == nil { // DEFAULT
 			return subject, true
 		}
 		if r.whole.MatchString(subject) {

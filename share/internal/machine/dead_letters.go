@@ -6,8 +6,8 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// The Machine asks its caller to start a "writer" of dead letters, which repeats NextDeadLetters, the write, and DeadLettersDone
-// until nothing is left.
+// The Machine asks its caller to start a "writer" of dead letters, which repeats NextDeadLetters, the write, and DeadLettersDone until
+// nothing is left.
 
 // deadLetters is the state of the writer. There is at most one writer, and it keeps running when the queue is loaded again.
 type deadLetters struct {

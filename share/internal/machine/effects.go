@@ -21,7 +21,7 @@ type Input struct {
 	KeepStateSmall   bool        // the share coordinator may run an older release, which stores only small states
 }
 
-// Effects is what the caller must do after an event.
+// Effects is what the caller must do after an event. F identifies a fetch, and A the acknowledgements of one request.
 type Effects[F comparable, A any] struct {
 	// TickAt asks for a call of Tick at this time or before, unless it is queue.Never. It does not cancel the TickAt of a
 	// previous event: the caller keeps the lowest of these times until it calls Tick.

@@ -26,7 +26,7 @@ const nothingToFetch = 0
 
 // prepareFetch brings the queue up to date with in, and returns the offset below which a fetch may acquire records now.
 func (m *Machine[F, A]) prepareFetch(in Input) (end int64, err error) {
-	if m.queue == nil || m.lease.suspended() { // the lease is suspended while the leader awaits a confirmation
+	if m.queue == nil || m.lease.suspended() { // the lease is suspended while the leader awaits a check
 		return nothingToFetch, m.closeErr // nil unless the share-partition has closed
 	}
 	if in.LogErr != nil {

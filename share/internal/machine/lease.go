@@ -6,8 +6,8 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// leaseDuration is how long a leader delivers records after the share coordinator has accepted its epochs.
-// A leader that was stalled or cut off may have a successor, whose members have finished these records.
+// leaseDuration is how long a leader delivers records after the share coordinator has accepted its epochs. A leader that was stalled or
+// cut off may have been replaced by another, whose members have finished these records.
 const leaseDuration = time.Second
 
 // checkReason says why the leader sends a check.

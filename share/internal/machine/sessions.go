@@ -49,6 +49,7 @@ func (m *Machine[F, A]) isIdle() bool {
 	n := m.queue.Counts()
 	awaitsRetryOrDeadLetter := n.Waiting+n.Archiving != 0
 	hasUnstoredChanges := m.queue.NeedsWrite() || m.queue.Writing()
-	// An abandoned record may make every member fail. This suspicion is not stored, so a reload would lose it.
+	// A member has stopped without finishing its very first record (HasAbandonedFirst), so that record may make every member fail. This
+	// suspicion is not stored, so a reload would lose it.
 	return !awaitsRetryOrDeadLetter && !m.queue.HasAbandonedFirst() && !hasUnstoredChanges
 }
