@@ -1,6 +1,7 @@
 package protocol
 
-// A broker tells another one that it is no client, so that it need not wait at the connection limits. Neither sign gives it any right.
+// A broker that connects to another one shows by two signs that it is no client: its ALPN protocol and its software name. It then need
+// not wait at the connection limits. Neither sign gives it any right.
 const (
 	// BrokerALPN is the application protocol that a broker offers in its TLS handshake. No server selects it, and a server without
 	// ALPN ignores it. The slash keeps it apart from all host names.

@@ -96,7 +96,7 @@ func ParseRequestHeaderReusing(frame []byte, clientID string) (h RequestHeader, 
 	if isFlexible(h.Key, h.Version) {
 		// Continue with a flexible reader. An error of the first reader is not lost: Rest is empty then, so the new one fails too.
 		r = wire.NewReader(r.Rest(), true)
-		r.Tags(nil)
+		r.Tags(nil) // skips the tagged fields
 	}
 	if err := r.Err(); err != nil {
 		return h, nil, fmt.Errorf("%s request, client id and tagged fields of the header: %w", h.Key, err)

@@ -15,7 +15,7 @@ import (
 func ParseResponseHeader(frame []byte, key APIKey, version int16) (correlationID int32, body []byte, err error) {
 	r := wire.NewReader(frame, hasResponseTags(key, version))
 	correlationID = r.Int32()
-	r.Tags(nil)
+	r.Tags(nil) // skips the tagged fields, if the header has any
 	if err := r.Err(); err != nil {
 		return 0, nil, fmt.Errorf("header of the response to %v: %w", key, err)
 	}

@@ -147,7 +147,7 @@ func (b *Builder) beginRecord(timestampMS int64, key, value []byte, headersSize 
 	size := 1 + wire.VarintSize(delta) + wire.VarintSize(int64(b.count)) + nullableSize(key) + nullableSize(value) + headersSize
 	b.records = wire.AppendVarint(b.records, int64(size))
 	end := len(b.records) + size
-	b.records = append(slices.Grow(b.records, size), 0)
+	b.records = append(slices.Grow(b.records, size), 0) // the attributes
 	b.records = wire.AppendVarint(b.records, delta)
 	b.records = wire.AppendVarint(b.records, int64(b.count))
 	b.records = appendNullable(b.records, key)

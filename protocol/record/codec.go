@@ -104,7 +104,7 @@ func decompress(dst, src []byte, codec Codec, limit int) ([]byte, error) {
 		dst, err = decompressSnappy(dst[:0], src, limit, strictsnappy.Decode)
 	case lenientSnappy:
 		// This is for batches that are in a log already. It also accepts S2, an extension of Snappy that clients may refuse.
-		codec = Snappy
+		codec = Snappy // for the text of an error
 		dst, err = decompressSnappy(dst[:0], src, limit, snappy.Decode)
 	case LZ4:
 		dst, err = decompressLZ4(dst[:0], src, limit)

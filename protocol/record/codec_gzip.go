@@ -82,6 +82,7 @@ func decompressGzip(dst, src []byte, limit int) ([]byte, error) {
 		r.src.Reset(nil)
 		gzipReaders.Put(r)
 	}()
+	// readBounded reads a large output twice, first to learn its size. It calls restart before each pass.
 	restart := func() (io.Reader, error) {
 		r.src.Reset(src)
 		err := r.gz.Reset(&r.src)

@@ -68,6 +68,7 @@ func compressLZ4(dst, src []byte, level int) ([]byte, error) {
 func decompressLZ4(dst, src []byte, limit int) ([]byte, error) {
 	r := lz4Readers.Get().(*lz4Reader)
 	defer putLZ4Reader(r)
+	// readBounded reads a large output twice, first to learn its size. It calls restart before each pass.
 	restart := func() (io.Reader, error) {
 		r.src.Reset(src)
 		r.lz4.Reset(&r.src)

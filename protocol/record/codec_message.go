@@ -77,6 +77,7 @@ func decompressLZ4Format0(dst, src []byte, limit int) ([]byte, error) {
 		r.lz4.Reset(&r.src) // replaces the MultiReader below, so that the pool does not keep src alive
 		putLZ4Reader(r)
 	}()
+	// The decompressor reads the corrected header, and then the rest of src. readBounded calls restart before each pass.
 	restart := func() (io.Reader, error) {
 		r.lz4.Reset(io.MultiReader(bytes.NewReader(header[:n]), bytes.NewReader(src[n:])))
 		return r.lz4, nil

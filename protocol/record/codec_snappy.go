@@ -21,10 +21,9 @@ var errSnappyFrame = errors.New("snappy blocks are cut off")
 // snappyDecoder decodes one block.
 type snappyDecoder func(dst, block []byte) ([]byte, error)
 
-// lenientSnappy is a Codec value that makes the decoder accept S2 too, a format that extends Snappy. It is only for reading
-// batches that are already in a log, which another broker may have validated. It must not be used to validate a new batch,
-// because clients may refuse S2. Like lz4Format0, the value is internal and too large to occur in a batch; it is simply the next
-// free number.
+// lenientSnappy is a Codec value that makes the decoder accept S2 too, a format that extends Snappy. It is only for reading batches
+// that are already in a log, which another broker may have validated. It must not be used to validate a new batch, because clients may
+// refuse S2. Like lz4Format0, the value is internal, and too large to occur in a batch.
 const lenientSnappy Codec = lz4Format0 + 1
 
 // compressSnappy appends src in Java's framing. xerial.Encode writes the header only into an empty slice.

@@ -11,6 +11,7 @@ import (
 
 // This file removes records from a batch of format 2: filter selects the records, and appendFiltered writes the new batch.
 
+// filterResult describes the records that filter has selected.
 type filterResult struct {
 	bytes        []byte // the records that stay
 	count        int32

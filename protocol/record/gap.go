@@ -28,11 +28,12 @@ func (b Batch) IsGap() bool {
 // GuessedGapOffsets is the least size of a gap whose end is a guess, because no replica knew how far the partition had come.
 const GuessedGapOffsets = 1_000_000_000
 
-// MaxGapOffsets is the greatest size of a gap. It takes thousands of segments, and only a damaged number asks for more.
+// MaxGapOffsets is the greatest size of a gap. Such a gap takes thousands of segments. Only a corrupt value can ask for more.
 const MaxGapOffsets = 1 << 43
 
-// MayHideSynced reports whether a gap may cover records that were synced, as after an unclean election or the loss of a disk.
-// A smaller gap ends at the offset limit of a replica that had all committed records, and that replica still has what it has synced.
+// MayHideSynced reports whether a gap may cover records that were synced, as after an unclean election or the loss of a disk. Only a
+// guessed gap can. A smaller one ends at the offset limit of a replica, which is a stored bound on the offsets that the replica has
+// ever had. That replica had all committed records, and still has those that it has synced.
 func (b Batch) MayHideSynced() bool { return b.LastOffsetDelta() >= GuessedGapOffsets-1 }
 
 // Filler builds an empty batch for this many offsets, like those that compaction leaves. It has base offset 0 and no leader epoch.

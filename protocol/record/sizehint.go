@@ -48,7 +48,7 @@ func lz4SizeHint(src []byte) uint64 {
 		hasBlockChecksums = 1 << 4  // a bit in the frame's flags
 		notCompressed     = 1 << 31 // a flag in the highest bit of a block's size
 	)
-	header := lz4Header(src)
+	header := lz4Header(src) // the size of the frame's header, or 0 if it is cut off
 	if header == 0 {
 		return 0
 	}

@@ -2,8 +2,8 @@ package record
 
 import "github.com/gracchus-mq/gracchus/protocol/wire"
 
-// SyncPoint builds a batch without records that has the mark SyncSequence. When it is acknowledged, all records before it are synced.
-// It takes one offset. ts is its timestamp in ms.
+// SyncPoint builds a batch without records that has the mark SyncSequence. A replica syncs its log to disk before it acknowledges such
+// a batch. It takes one offset. ts is its timestamp in ms.
 func SyncPoint(ts int64) Batch {
 	b := Gap(1)
 	wire.PutInt64(b[posMaxTimestamp:], ts)

@@ -95,7 +95,7 @@ func (r *LeaderRules) checkEntry(b Batch) (Codec, error) {
 // must have, and codec is the codec of the set.
 func (r *LeaderRules) convertSet(set []byte, magic int8, codec Codec) (Batch, error) {
 	if r.TargetCodec != CompressionProducer {
-		codec = r.TargetCodec
+		codec = r.TargetCodec // the topic's compression.type overrides the producer's codec
 	}
 	builder := NewBuilder().SetCodec(codec, r.TargetLevel)
 	if r.TimestampType == LogAppendTime {
@@ -114,7 +114,7 @@ func (r *LeaderRules) convertSet(set []byte, magic int8, codec Codec) (Batch, er
 		}
 		m := Message(b)
 		if m.Codec() != None {
-			return r.convertWrapper(builder, m)
+			return r.convertWrapper(builder, m) // a wrapper is the only entry of its set
 		}
 		err = r.openMessage(m, func(w *messageWalker) error { return r.convertRecords(builder, m, w) })
 		if err != nil {
@@ -148,6 +148,7 @@ func (r *LeaderRules) finishBatch(builder *Builder) (Batch, error) {
 	return built, r.checkSize(built)
 }
 
+// openMessage calls use with a walker over the one record of a message, or over the records inside of a wrapper.
 func (r *LeaderRules) openMessage(m Message, use func(*messageWalker) error) error {
 	buf := getScratch()
 	defer putScratch(buf)

@@ -82,7 +82,7 @@ func ACLs(there source.ACLs, here *acl.Snapshot) *ACLPlan {
 			text.List(slices.Sorted(maps.Keys(there.Unusable)), listedACLs))
 	}
 	if len(p.Steps()) > 0 {
-		// Drop the removals that would leave a resource open. entriesAfter lacks any Denies that were spared above, so this may
+		// Drop the removals that would leave a resource open. entriesAfter lacks the Denies that stay because of lacksDeny, so this may
 		// keep more ACLs than it has to.
 		p.keepClosed(here.With(p.entriesAfter))
 	}
@@ -158,7 +158,7 @@ func (p *ACLPlan) keepClosed(after *acl.Snapshot) {
 	}
 }
 
-const listedACLs = 3
+const listedACLs = 3 // how many ACLs an error names
 
 func conflict(format string, args ...any) error {
 	return source.Stop(mirrorstatus.Conflict, format, args...)

@@ -13,7 +13,7 @@ import (
 // this cluster already (own). starts has the source's log start offset of each partition, or −1 if it is unknown. In the
 // result, Refusal is permanent and Error is temporary. If both are empty, the mirror can begin.
 //
-// The typical candidate is a fenced topic, on the way back.
+// The typical candidate is the fenced topic of an old source, when a mirror in the opposite direction begins after a switch.
 func Candidate(original Original, own LocalTopic, starts []int64) mirrorstatus.Candidate {
 	state := mirrorconfig.StateOf(own.Settings)
 	ownPartitions := own.partitionCount() // 0 while the topic is being created
@@ -47,7 +47,8 @@ func Candidate(original Original, own LocalTopic, starts []int64) mirrorstatus.C
 	return c
 }
 
-// hasStalePartition reports whether an earlier mirror has marked a partition of the topic as stale.
+// hasStalePartition reports whether an earlier mirror has marked a partition of the topic as stale. Such a partition has missed
+// tombstones or markers, so it may still have deleted records.
 func hasStalePartition(own LocalTopic) bool {
 	reasons := slices.Collect(maps.Values(mirrorconfig.Stopped(own.Settings)))
 	return slices.Contains(reasons, string(mirrorstatus.Stale))

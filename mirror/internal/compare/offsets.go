@@ -2,9 +2,9 @@ package compare
 
 import "github.com/gracchus-mq/gracchus/mirror/internal/source"
 
-// RaiseOffset, ReplaceOffset and FollowOffset are three rules for one partition of a group. atSource and here are the group's
-// committed offsets in the two clusters, and highWatermark is that of the log here. Each rule returns the new copied offset, and
-// whether that offset must also be committed here.
+// RaiseOffset, ReplaceOffset and FollowOffset are three rules for one partition of a group. atSource and here are the group's committed
+// offsets in the two clusters, and highWatermark is that of the log here. Each rule returns the "copied offset", which the coordinator
+// remembers until the next comparison, and whether that offset must also be committed here.
 
 // NoOffset stands for an offset that is missing.
 var NoOffset = source.Offset{Offset: -1}

@@ -10,7 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// This file takes new partitions into its fetch session. A partition that fails goes back to the Copier (giveBack), which tries it
+// This file takes new partitions into a fetcher's session. A partition that fails goes back to the Copier (giveBack), which tries it
 // again after a pause.
 
 // admit compares the logs of new partitions with the source's, and adds them to the session.
@@ -46,7 +46,8 @@ func (f *fetcher) admit(ctx context.Context, added []*Partition) error {
 	return err
 }
 
-// prepare sets the partition's sourceEpoch, and returns the tail of its log here.
+// prepare sets the partition's sourceEpoch, and returns the tail of its log here: the end offset, the last leader epoch and the header
+// of the last batch.
 func (f *fetcher) prepare(p *Partition, metadata *source.Metadata) (tail, error) {
 	leader, leaderErr := p.sourceLeader(metadata)
 	// The topic may have taken writes until it began to follow. Those must end now, whatever state the source is in.
@@ -127,7 +128,8 @@ func (p *Partition) resume(ctx context.Context, own tail, theirs source.Log) (er
 		return p.resumeAtFork(own, theirs, err)
 	}
 	if lost, lacks := p.leadership.LostTail(); lacks && theirs.HighWatermark < lost.Committed {
-		// Both clusters have lost these records, and the source will use their offsets again. The gap keeps its new records out.
+		// The log here has lost committed records (LostTail), and the source lacks them too. The source will use their offsets again.
+		// GiveUpLostTail covers these offsets with a gap, so that the source's new records are not copied to them.
 		if err := p.leadership.GiveUpLostTail(ctx); err != nil {
 			return err
 		}

@@ -12,7 +12,7 @@ import (
 // This file appends one partition's part of a fetch response to the log here. It splits the part into "runs" of whole batches, and
 // makes one append for each run.
 
-const maxAppendBytes = 128 << 10
+const maxAppendBytes = 128 << 10 // the size limit of one append
 
 // appendPart appends one partition's records, and calls afterAppend after each append. Then it raises the log start offset to the
 // source's. It does so even if an append has failed, because deleting old records can free space on a full disk.

@@ -9,6 +9,7 @@ import (
 // This file creates and removes the fetchers, and passes partitions to them through their inboxes. A partition that gets no
 // fetcher is tried again later (giveBack).
 
+// route identifies a fetcher.
 type route struct {
 	address string
 	isSlow  bool // the fetcher is for partitions that the source reads from tiered storage

@@ -49,7 +49,7 @@ func (all batchQueries) run(ctx context.Context, conn *source.Conn) error {
 
 func (all batchQueries) request(maxBytes, partitionBytes int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	index := map[string]int{}
+	index := map[string]int{} // the position of each topic in req.Topics, for TopicEntry
 	req.MaxBytes = maxBytes
 	req.SessionEpoch = -1 // no fetch session
 	for tp, query := range all {

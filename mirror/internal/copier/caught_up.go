@@ -11,7 +11,7 @@ import (
 // still has all records. So while it is caught up, the clock reads the time of its fetcher's last successful fetch.
 type caughtUpClock struct {
 	fetcherSuccessAt *atomic.Pointer[time.Time] // nil while the partition is not caught up
-	saved            time.Time
+	saved            time.Time                  // the last time at which it was known to be caught up, apart from fetcherSuccessAt
 }
 
 // holds reports whether the partition is caught up now, as far as is known.

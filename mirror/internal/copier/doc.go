@@ -1,13 +1,17 @@
-// Package copier copies records from a mirror's source cluster into the partitions that this broker leads. Package mirror defines
-// the words of mirrors.
+// Package copier copies records from a mirror's source cluster into the partitions that this broker leads. "Here" is this cluster. A
+// partition is "diverged" if its log differs from the source's, from the offset that is called the "fork". It is "stale" if it is
+// compacted, and has missed a tombstone or a marker. To "promote" a topic ends the copying, and lets it take writes. A mirror with its
+// "own retention" keeps the records that the source deletes.
 //
-// A [Copier] finds each partition's leader at the source, and hands the partition to the fetcher for that broker. The fetcher
-// compares both logs before it appends (rules.go). After any error it hands the partition back, and the Copier starts over
-// after a pause. This one path handles a lost connection, a new leader and a stopped partition alike.
+// A [Copier] finds each partition's leader at the source, and hands the partition to the fetcher for that broker. The fetcher has one
+// fetch session, whose partitions are its "members". It compares both logs before it appends (rules.go). After any error it hands the
+// partition back, and the Copier starts over after a pause. This one path handles a lost connection, a new leader and a stopped
+// partition alike.
 //
-// A fetcher adapts the size of its fetches (sizes.go). Partitions that the source reads from tiered storage move to a second,
-// "slow" fetcher (slow.go). The backlog of a distant source comes over several connections (read_ahead.go). Responses that name
-// topics without their ids get an extra check (identity.go). The Copier also detects partitions that make no progress (stall.go).
+// A fetcher adapts the size of its fetches (sizes.go). Partitions that the source reads from tiered storage move to a second, "slow"
+// fetcher (slow.go). The backlog of a distant source comes over several connections, in fetches called "ranges" (read_ahead.go).
+// Responses that name topics without their ids get an extra check (identity.go). The Copier also detects partitions that make no
+// progress (stall.go).
 //
 // A gap in the offsets can raise a "doubt", the suspicion that the partition is stale (doubt.go). A goroutine, the verifier, then
 // compares both logs.

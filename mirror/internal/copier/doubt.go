@@ -19,7 +19,7 @@ import (
 //  3. The copy has caught up, and the verifier compares both logs. Reports show the state Starting, which blocks a promotion.
 //  4. If the copy is right, the doubt ends, and the mark is removed. If it is stale, the copying stops, and the mark stays.
 
-// unverifiedMark is that mark: the partition's value in the topic setting mirrorconfig.TopicStopped. Unverified and stale
+// unverifiedMark is the mark of phase 1: the partition's value in the topic setting mirrorconfig.TopicStopped. Unverified and stale
 // partitions share the setting and the value. A new leader cannot tell them apart, so it goes on copying, and verifies again.
 const unverifiedMark = string(mirrorstatus.Stale)
 

@@ -93,10 +93,10 @@ func (e *extraConns) free(preferred *source.Conn) *source.Conn {
 type rangeFetch struct {
 	conn   *source.Conn
 	offset int64
-	bytes  int64         // that the request asks for
+	bytes  int64         // the size that the request asks for
 	done   chan struct{} // closed when the fields below are set
 
-	part     *kmsg.FetchResponseTopicPartition // its records are valid until extraConns.release
+	part     *kmsg.FetchResponseTopicPartition // the response; its records are valid until extraConns.release
 	throttle time.Duration
 	took     time.Duration
 	err      error

@@ -14,7 +14,7 @@ import (
 
 const (
 	maxWait = 500 * time.Millisecond // how long the source may hold a fetch while it has no records
-	// followerWait replaces maxWait while a partition waits for its followers, or for its ranges.
+	// followerWait replaces maxWait while a partition is outside of the session, because it waits for its followers or reads ahead.
 	followerWait = 10 * time.Millisecond
 	// minIdleInterval is the least time between fetches without records, so that a source which responds at once causes no busy loop.
 	minIdleInterval = 100 * time.Millisecond
@@ -77,7 +77,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 		f.ahead.holdFor(throttle + quotaWindow) // more connections would share the same quota
 	}
 	if f.ahead.turn != nil {
-		f.ahead.trial.bytes += bytes
+		f.ahead.trial.bytes += bytes // the trial measures the whole fetcher's rate while it reads ahead
 	} else if largest != nil {
 		f.considerReadAhead(ctx, largest, float64(bytes)/time.Since(a.beganAt).Seconds())
 	}

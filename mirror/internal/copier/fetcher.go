@@ -20,6 +20,7 @@ import (
 //
 // The Copier owns all fetchers of the mirror.
 
+// sweepInterval is the least time between two runs of sweep.
 const sweepInterval = time.Second
 
 // fetcher copies the partitions that one broker of the source leads. It gives a partition back to its

@@ -12,9 +12,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// This file finds the fork of a diverged log. It changes nothing. It only makes a report (mirrorstatus.Fork), with which an
-// operator can have the local log truncated at the fork. A forkSearch decides for one log. The code here sends the requests for
-// many logs together.
+// This file finds the fork of a diverged log. It changes nothing. It only makes a report (mirrorstatus.Fork), with which an operator
+// can have the local log truncated at the fork. A forkSearch finds the fork of one log. The code here sends the requests for many logs
+// together.
 
 // ReplicaFork returns the part of the report that every replica gives: up to which offset the log may have been compacted. After
 // a crash the cleaner's checkpoint can be too low, so all sealed segments of a compacted topic count as compacted.

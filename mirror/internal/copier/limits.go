@@ -12,8 +12,8 @@ import (
 // minRangeMemory is the least memory for each connection that reads ahead. Smaller ranges would wait for round trips most of the time.
 const minRangeMemory = 4 << 20
 
-// Limits are shared by all copiers of a broker. The fetchers' sessions come first in the memory. A fetcher reads ahead only with
-// what they leave, and gives it back when more fetchers need it.
+// Limits are shared by all copiers of a broker. The fetchers' sessions get their memory first. A fetcher reads ahead only with the
+// rest, and frees it when more fetchers start.
 type Limits struct {
 	MemoryBytes int64              // for all responses; one batch may exceed a fetcher's share
 	Rate        *quota.Replication // limits the copied bytes per second

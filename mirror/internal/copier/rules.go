@@ -12,6 +12,7 @@ import (
 // This file decides whether the source's batches continue the log "here", in this cluster. It does no I/O. An error from
 // source.Stop stops the copy of a partition, and gives the operator the reason.
 
+// tail describes the end of a log here.
 type tail struct {
 	end   int64
 	epoch int32        // of the last record; −1 if it is unknown

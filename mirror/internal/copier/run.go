@@ -54,7 +54,7 @@ func nextRun(records []byte, l runLimits) (run, error) {
 			return r, nil
 		case !isFirst && size+len(b) > l.bytes: // the run is full
 			return r, nil
-		case !isFirst && isGap(b): // Partition.skipGap takes it
+		case !isFirst && isGap(b): // a batch that stands for lost offsets is left to Partition.skipGap
 			return r, nil
 		}
 		r.gaps = r.gaps || b.BaseOffset() > r.end // whole batches are missing before b

@@ -9,9 +9,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// A source that runs Gracchus covers the offsets of records that it has lost with a gap (record.Gap). It sends consumers such a
-// batch only if no record follows, so a gap can also show as a hole before the first batch of a response. Either way the log here
-// gets a gap of its own, from its end to the source's next record.
+// A source that runs Gracchus covers the offsets of records that it has lost with an empty batch, a gap (record.Gap). It sends
+// consumers such a batch only if no record follows, so a gap can also show as a "hole": missing offsets before the first batch of a
+// response. Either way the log here gets a gap of its own, from its end to the source's next record.
 //
 // The log here may have the lost records. It keeps them, and its gap begins later:
 //
@@ -19,7 +19,7 @@ import (
 //	source    epoch 0   gap, epoch 1   gap, epoch 1    epoch 1
 //	here      epoch 0   epoch 0        gap, epoch 1    epoch 1
 //
-// No offset has two records then, and later comparisons see only the equal ends. A compacted topic cannot do that: the kept
+// No offset then has different records in the two logs, and their ends are equal. A compacted topic cannot keep lost records: the kept
 // records would replace older ones that the source still has.
 
 // maxGapOffsets bounds the batches that one gap can cause here. The gaps of Gracchus are far smaller.
@@ -95,7 +95,7 @@ func (p *Partition) skipGap(ctx context.Context, log *commitlog.Log, records []b
 	}
 	end := log.EndOffset()
 	next := nextRecordOffset(first)
-	isHole := first.BaseOffset() > end+1 // a single offset is that of a record.SyncPoint, which is empty too
+	isHole := first.BaseOffset() > end+1 // one missing offset is no hole: it is an empty record.SyncPoint batch
 	if isHole && log.Config().Compact {  // the hole may have had tombstones, which the append checks
 		if next-end >= largeHole {
 			p.progress.recordGap()

@@ -11,8 +11,8 @@ import (
 // This file detects stalled partitions: those that are behind the source, and whose high watermark here does not move. The
 // check has its own goroutine and looks only at the high watermarks, so it also detects stalls that no fetcher notices.
 //
-// It records what it does in an activity, from which the check takes the reason for a stall. A partition that only waits for its
-// turn at a busy fetcher stands still, but is not stalled.
+// Each fetcher records what it does in an activity, from which the check takes the reason for a stall. A partition that only waits for
+// its turn at a busy fetcher stands still, but is not stalled.
 
 const (
 	// stallTime is how long a partition may be behind without committing a record.

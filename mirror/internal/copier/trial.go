@@ -2,8 +2,9 @@ package copier
 
 import "time"
 
-// More connections help only if the window of TCP limits a single one. They cannot help if the limit is the link's bandwidth, a
-// disk or the followers here, or if the estimates of the ranges fail. A fetcher cannot see which it is, so it compares the rates.
+// A fetcher that reads ahead uses more connections. They help only if the window of TCP limits a single one. They cannot help if the
+// limit is the link's bandwidth, a disk or the followers here, or if the estimates of the ranges fail. A fetcher cannot see the cause,
+// so it compares its rates with one and with more connections, in a "trial".
 
 const (
 	// A trial lasts for at least this time and these ranges, so that TCP's slow start does not decide it.

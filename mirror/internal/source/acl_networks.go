@@ -12,10 +12,11 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// A mirror copies an ACL for a network only if both clusters enforce it. An Allow that the source ignores would let more clients
-// in here, and so would a Deny that this cluster ignores.
+// The host of an ACL can be a network, such as 10.0.0.0/8. A mirror copies such an ACL only if both clusters enforce it. An Allow that
+// the source ignores would let more clients in here, and so would a Deny that this cluster ignores.
 
-// firstApiVersionsWithFeatures is a version that every source has, because it came before Kafka 2.8.
+// firstApiVersionsWithFeatures is the first version of ApiVersions that lists features. Every source has it, because it came before
+// Kafka 2.8.
 const firstApiVersionsWithFeatures = 3
 
 // HasNetworks reports whether a usable ACL names a network.
@@ -61,7 +62,7 @@ func (c Config) askForNetworks(ctx context.Context, address string) (bool, error
 		return false, err
 	}
 	defer conn.Close()
-	if _, err := conn.Metadata(ctx, []string{}); err != nil {
+	if _, err := conn.Metadata(ctx, []string{}); err != nil { // checks the cluster id
 		return false, err
 	}
 	conn.versions[kmsg.ApiVersions] = firstApiVersionsWithFeatures

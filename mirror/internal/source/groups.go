@@ -22,7 +22,7 @@ const (
 type Group struct {
 	Name       string
 	Queue      bool
-	Streams    bool
+	Streams    bool // it is a streams group (KIP-1071)
 	HasMembers bool
 	Unlisted   bool // ListGroups does not show it, but the source has group settings under this name
 }

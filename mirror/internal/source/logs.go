@@ -40,7 +40,7 @@ const (
 	earliestLocal = -4
 )
 
-const consumer = -1
+const consumer = -1 // the replica id in the requests of a consumer
 
 // offsetResult is one partition of a response.
 type offsetResult struct {

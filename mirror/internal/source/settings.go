@@ -16,7 +16,7 @@ import (
 // Settings are the effective settings that a topic or a group has at the source.
 type Settings struct {
 	Values  map[string]string  // only the settings that the mirror copies
-	Relay   bool               // it is a relay topic
+	Relay   bool               // it is a relay topic, whose records the brokers forward to other topics
 	State   mirrorconfig.State // set if the topic takes part in a mirror at the source, for example as a copy itself
 	Own     bool               // at least one of the Values is set for the group itself, instead of being a default
 	Unknown []string           // the group's own settings that this cluster does not know; sorted

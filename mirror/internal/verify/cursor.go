@@ -10,8 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// cursor steps through the batches of a log, up to the offset end. A comparison of a mirror's copy with its source uses a
-// cursor for each of the two logs. The "end" of a batch (endOf) is the offset after its last record.
+// cursor steps through the batches of a log, up to the offset end. The "end" of a batch (endOf) is the offset after its last record.
 type cursor struct {
 	read      ReadFunc                                             // returns the bytes of some batches from an offset on
 	aborted   func(from, to int64) ([]commitlog.AbortedTxn, error) // lists aborted transactions; nil for the source's log

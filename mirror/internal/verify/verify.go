@@ -1,5 +1,5 @@
-// Package verify decides whether the copy of a compacted partition has missed a tombstone or a marker that it needs. It does no
-// I/O of its own. Package mirror defines the words of mirrors.
+// Package verify decides whether the copy of a compacted partition has missed a tombstone or a marker that it needs. It does no I/O of
+// its own.
 //
 // A log cleaner removes a tombstone only after the older records of its key, and a transaction marker only after the batches
 // of its transaction. Suppose that a key has a value at offset 5 and a tombstone at 9. If the source has removed the tombstone, it

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Broker is a broker's report on all that it knows about mirrors. A "round" is one comparison of the two clusters.
+// Broker is a broker's report on all that it knows about mirrors.
 type Broker struct {
 	Partitions map[string][]Partition `json:"partitions,omitempty"` // the partitions that it leads, by topic
 	Rounds     map[string]Round       `json:"rounds,omitempty"`     // the last round of each mirror

@@ -6,11 +6,11 @@ type Partition struct {
 	LeaderEpoch int32  `json:"leaderEpoch"`
 	State       State  `json:"state"`
 	Reason      string `json:"reason,omitempty"`
-	Start       int64  `json:"start"`     // the log start offset
-	End         int64  `json:"end"`       // the high watermark
-	Copied      int64  `json:"copied"`    // the end of the committed records that came from the source
-	SourceEnd   int64  `json:"sourceEnd"` // the source's high watermark as this leader last saw it, or −1
-	LagMS       int64  `json:"lagMs,omitempty"`
+	Start       int64  `json:"start"`           // the log start offset
+	End         int64  `json:"end"`             // the high watermark
+	Copied      int64  `json:"copied"`          // the end of the committed records that came from the source
+	SourceEnd   int64  `json:"sourceEnd"`       // the source's high watermark as this leader last saw it, or −1
+	LagMS       int64  `json:"lagMs,omitempty"` // the time since it last had all records
 	// Stalled means that the partition is behind and makes no progress, and is not merely waiting
 	// for other partitions to be copied. Reason says why.
 	Stalled bool `json:"stalled,omitempty"`

@@ -20,7 +20,7 @@ type Damage struct {
 // DamageMemory is how many damages a log directory remembers.
 const DamageMemory = 200
 
-// MayLackEnded reports whether a broker that lists this damage may have forgotten some that has ended.
+// MayLackEnded reports whether a broker's list is so long that the broker may have forgotten damage that has ended.
 func MayLackEnded(listed []Damage) bool { return len(listed) >= DamageMemory }
 
 // DamageState says what has become of a Damage. The values are stored, so they must not change.

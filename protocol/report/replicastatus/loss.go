@@ -6,13 +6,14 @@ import (
 	"time"
 )
 
-// NoLimit stands in for a log's offset limit if that is unknown, as after the loss of a disk. Package storage explains the limit.
+// NoLimit stands in for a log's offset limit if that is unknown, as after the loss of a disk. The limit is a stored bound on the
+// offsets that the log has ever had.
 const NoLimit int64 = math.MaxInt64
 
-// Loss says that a partition has lost committed records, or may have. Its leader has covered their offsets with a gap, so that no
-// new record gets one of them. With the cause DamagedLog, there is no gap, and exactly the offsets from From up to To are lost.
-// With a Kind, it reports a consequence of that which the broker cannot repair. From and To then
-// enclose the offsets concerned, as far as they are known.
+// Loss says that a partition has lost committed records, or may have. Its leader has covered their offsets with a gap, so that no new
+// record gets one of them. With the cause DamagedLog, there is no gap, and exactly the offsets from From up to To are lost. A Loss with
+// another Kind than LostRecords reports a consequence of lost records that the broker cannot repair. From and To then enclose the
+// offsets concerned, as far as they are known.
 type Loss struct {
 	Kind      LossKind `json:"kind,omitempty"`
 	Topic     string   `json:"topic"`             // "" if no partition is known

@@ -5,6 +5,7 @@ import (
 	"strings"
 )
 
+// encodeQuery returns the name of the report for a query: the prefix, followed by the query as JSON.
 func encodeQuery(prefix string, query any) string {
 	encoded, _ := json.Marshal(query) // no field can fail
 	return prefix + string(encoded)

@@ -11,7 +11,8 @@ func SkipCommand(topic string, partition int32) string {
 	return fmt.Sprintf("gracchus cluster skip-damage %s --partition %d", topic, partition)
 }
 
-// SkipRequest asks the leader of a partition to give up the damage that an operator has seen.
+// SkipRequest asks the leader of a partition to give up damaged records. It names the damage that the operator has seen, so that no
+// other records are given up.
 type SkipRequest struct {
 	Partition int32        `json:"partition"`
 	Seen      []SeenDamage `json:"seen"`
