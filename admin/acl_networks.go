@@ -44,7 +44,7 @@ func brokersThatMayIgnoreNetworks(ctx context.Context, client *kgo.Client, from 
 	if err != nil {
 		return nil // no broker responds, so the change itself fails
 	}
-	ignoring, silent, _ := BrokersIgnoringNetworks(ctx, client, BrokerIDs(metadata)) // silent stands for the error
+	ignoring, silent, _ := BrokersIgnoringNetworks(ctx, client, BrokerIDs(metadata)) // silent has the brokers whose requests failed
 	return slices.Sorted(slices.Values(append(ignoring, silent...)))
 }
 
@@ -61,6 +61,7 @@ func (r *aclReviewer) reviewIgnoredNetworks(c ACLChange) {
 	if len(r.IgnoringNetworks) == 0 {
 		return
 	}
+	// Review the change again, as those brokers see it.
 	older := r.Authorizer
 	older.Policy.IgnoreNetworks = true
 	there := newACLReviewer(c, older)

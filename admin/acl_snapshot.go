@@ -9,7 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// Binding converts the ACL to the type that the brokers' authorizer uses.
+// Binding converts the ACL to the type that the brokers' authorizer uses. a.exact has the ACL's fields as the protocol's numbers, which
+// the authorizer uses too.
 func (a ACL) Binding() acl.Binding {
 	return acl.Binding{
 		Pattern: acl.Pattern{

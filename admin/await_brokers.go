@@ -102,13 +102,14 @@ func (c BrokerCheck) Await(ctx context.Context, client *kgo.Client, ids, skipped
 	return last
 }
 
+// brokerWait is the state of [BrokerCheck.Await].
 type brokerWait struct {
 	check     BrokerCheck
 	client    *kgo.Client
 	live      []int32
 	skipped   []int32
-	confirmed map[int32]bool
-	patience  time.Duration // the timeout of a request; it grows after a timeout, because the broker may only be slow
+	confirmed map[int32]bool // the brokers that have shown the change
+	patience  time.Duration  // the timeout of a request; it grows after a timeout, because the broker may only be slow
 }
 
 // round asks the live brokers that have not shown the change yet. It returns the first that still does not, or nil.

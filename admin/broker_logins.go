@@ -26,8 +26,8 @@ type BrokerLogins struct {
 	Tiered   bool    // a broker has tiered storage, so its principal also needs rights on the topic of the remote metadata
 }
 
-// ReadBrokerLogins asks each live broker for the principal with which it logs in to the other brokers. It asks from which
-// brokers are alive.
+// ReadBrokerLogins asks each live broker for the principal with which it logs in to the other brokers. The broker in the parameter from
+// provides the list of live brokers.
 func ReadBrokerLogins(ctx context.Context, client *kgo.Client, from kmsg.Requestor) BrokerLogins {
 	limited, cancel := WarningContext(ctx)
 	defer cancel()

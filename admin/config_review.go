@@ -48,7 +48,7 @@ func (c ConfigChange) Review(s ConfigState) Review {
 	if c.changesRules() {
 		r.Warnings = append(r.Warnings, c.ruleRisks(s)...)
 	}
-	// Each warning so far makes the change dangerous. The notes that follow do not.
+	// Each warning up to here makes the change dangerous. The notes that follow do not.
 	r.Dangerous = len(r.Warnings) > 0
 	if len(c.Set) > 0 {
 		r.Warnings = append(r.Warnings, s.Rules.Warnings()...)

@@ -160,7 +160,8 @@ func (s *DamageSurvey) ask(ctx context.Context, brokers []*BrokerDamage, scrub b
 	}
 }
 
-// update takes a new report. A broker that crashes at once can forget a check, and then shows none or an older one.
+// update stores a new report. A broker that crashes just after the start of a check can forget it, and then shows no check or an older
+// one.
 func (b *BrokerDamage) update(list replicastatus.DamageList) {
 	for _, old := range b.Report.Scrubs {
 		goesOn := func(s replicastatus.Scrub) bool {
@@ -195,7 +196,7 @@ func (b *BrokerDamage) Unchecked() error {
 	return nil
 }
 
-// Open returns how much damage has not ended.
+// Open counts the entries of damage that are not resolved yet, including those that the reports omit.
 func (s *DamageSurvey) Open() (n int) {
 	for _, b := range s.Brokers {
 		n += b.Report.Omitted

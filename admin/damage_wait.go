@@ -15,14 +15,14 @@ import (
 const (
 	// scrubSilence is how long a wait goes on without a response of a broker that has responded before. That covers a restart.
 	scrubSilence = time.Minute
-	// repairPatience is how long a wait goes on after the checks while no repair ends. One may need a broker that is down.
+	// repairPatience is how long Wait goes on after the checks while no repair ends. A repair may need a broker that is down.
 	repairPatience = time.Minute
 
 	firstScrubPoll, slowestScrubPoll = 20 * time.Millisecond, time.Second
 )
 
-// Wait follows the checks of topics until they have ended, and then the repairs. It reports its progress through ctx. Call Read or
-// StartScrub first.
+// Wait follows the checks (scrubs) that look for damage in logs until they have ended, and then the repairs. It reports its progress
+// through ctx. Call Read or StartScrub first.
 func (s *DamageSurvey) Wait(ctx context.Context) error {
 	pause := firstScrubPoll
 	fewestOpen, lastAdvance := math.MaxInt, time.Now()
@@ -56,6 +56,7 @@ func (b *BrokerDamage) isFollowed() bool {
 	return !b.responded.IsZero() && (b.Err == nil || time.Since(b.responded) < scrubSilence)
 }
 
+// isChecking also counts a broker that has just failed to respond, because its check may still run.
 func (b *BrokerDamage) isChecking() bool {
 	advances := func(s replicastatus.Scrub) bool { return s.Runs() && !s.Blocked }
 	return b.Err != nil || slices.ContainsFunc(b.Report.Scrubs, advances)

@@ -71,7 +71,7 @@ func downBrokerWarnings(metadata *kmsg.MetadataResponse, deleted []string) []str
 	slices.Sort(topics)
 	slices.Sort(down)
 	const most = 5
-	// The name only may stay taken, because the cluster can be any Kafka.
+	// The text says "may", because the cluster can be any version of Kafka, and not all of them wait for such a broker.
 	format := text.Plural(len(topics), "topic %s has replicas on a broker that is down, so its name may stay taken",
 		"topics %s have replicas on a broker that is down, so their names may stay taken")
 	return []string{fmt.Sprintf(format+": start %s; for a broker that is lost, see gracchus doctor",

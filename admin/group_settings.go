@@ -16,9 +16,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// GroupSettings reads and changes the settings of a group. The "job settings" of a queue, such as its pause, exist only in
-// brokers with the feature queue.version of Gracchus. In a cluster with several releases, GroupSettings asks a broker that
-// knows them.
+// GroupSettings reads and changes the settings of a group. The "job settings" of a queue, such as its pause, exist only in brokers with
+// the feature queue.version of Gracchus. In a cluster with several releases, GroupSettings asks a broker that knows them.
 type GroupSettings struct {
 	Group string
 

@@ -74,6 +74,7 @@ func committedAt(ctx context.Context, client *kgo.Client, groups []Group, requir
 	return lags
 }
 
+// namedLag points to the result for one group.
 type namedLag struct {
 	group string
 	*GroupLag

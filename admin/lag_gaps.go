@@ -16,7 +16,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
-// leadersTimeout limits the wait for the leaders' reports on their logs. Without them, a lag or a loss is only less exact.
+// leadersTimeout limits the wait for the leaders' reports on their logs. Without the reports, the counts of unread and lost records are
+// only less exact.
 const leadersTimeout = 3 * time.Second
 
 // TopicGaps has the gaps of logs (record.Gap), by topic and partition.
@@ -49,7 +50,8 @@ func partitionReports[T any](ctx context.Context, client *kgo.Client, name strin
 	return values
 }
 
-// Gaps returns the gaps of the logs, as far as their leaders report them in time. It sends no request for short logs.
+// Gaps returns the gaps of the logs, as far as their leaders report them in time. It sends no request for logs with fewer than
+// AskForGapsAt offsets, so small gaps can be missed.
 func (l Logs) Gaps(ctx context.Context, client *kgo.Client) TopicGaps {
 	long := map[string]bool{}
 	l.Ends.Each(func(end kadm.ListedOffset) {
@@ -60,7 +62,7 @@ func (l Logs) Gaps(ctx context.Context, client *kgo.Client) TopicGaps {
 	return listGaps(ctx, client, long)
 }
 
-// leaveOutGaps takes the gaps of the logs out of the lags.
+// leaveOutGaps takes the gaps of the logs out of the lags. To save requests, it asks only about topics with a large lag.
 func leaveOutGaps(ctx context.Context, client *kgo.Client, lags []GroupLag) {
 	lagging := map[string]bool{}
 	for _, g := range lags {

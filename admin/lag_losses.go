@@ -19,6 +19,8 @@ import (
 // This file finds the consumer groups that retention has overtaken, or is about to. The offsets show that with any broker. Two things
 // need reports of Gracchus: whether unread offsets are only transaction markers, and what consumers have skipped already.
 
+// groupLossReader collects the losses of groups: records that were deleted before a group has read them. It works on backlogs, the
+// partitions in which a group is behind.
 type groupLossReader struct {
 	client       *kgo.Client
 	patience     time.Duration // the timeout of each step
@@ -59,7 +61,7 @@ func (r *groupLossReader) addBacklogs(backlogs []diagnose.Backlog) {
 // backlogsOf returns the partitions in which groups are behind. lags has an element for each group.
 func backlogsOf(groups []Group, lags []GroupLag) (backlogs []diagnose.Backlog) {
 	for i, lag := range lags {
-		if IsPositionGroup(groups[i].Name) { // it has no consumers
+		if IsPositionGroup(groups[i].Name) { // it only tracks resent dead letters, and has no consumers
 			continue
 		}
 		for _, p := range lag.Partitions {
@@ -164,11 +166,12 @@ func leaveOutMarkers(b *diagnose.Backlog, recordsEnd int64) {
 	case b.Retention == nil:
 	case firstUnread >= recordsEnd:
 		b.Retention = nil
-	case b.Retention.Old == 1 && firstUnread+1 < recordsEnd: // it can be an old marker before new records
+	case b.Retention.Old == 1 && firstUnread+1 < recordsEnd: // the one old offset may be a marker, followed by new records
 		b.Retention.Old = 0
 	}
 }
 
+// addSkips asks the coordinators which deleted records the groups have already skipped.
 func (r *groupLossReader) addSkips(ctx context.Context, groups []Group) {
 	ctx, cancel := context.WithTimeout(ctx, r.patience)
 	defer cancel()

@@ -16,11 +16,11 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
-// ErrLossesChanged means that the reports are not those that the operator has seen.
+// ErrLossesChanged means that the reports about lost records have changed since the operator listed them.
 var ErrLossesChanged = errors.New("nothing was acknowledged, because the reports are not those with this id")
 
-// LossReports asks for the reports about lost records. Each broker of Gracchus knows them all. The methods return ErrNoReports
-// if all brokers are of Kafka or of earlier releases.
+// LossReports asks for the reports about lost records. Brokers keep such a report until the operator acknowledges it. Each broker of
+// Gracchus knows them all. The methods return ErrNoReports if all brokers are of Kafka or of earlier releases.
 type LossReports struct {
 	Client   *kgo.Client
 	Brokers  []int32       // are asked in this order, until one responds

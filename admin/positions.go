@@ -70,7 +70,8 @@ func withReachableLeaders(metadata *kmsg.MetadataResponse) *kmsg.MetadataRespons
 	return &reachable
 }
 
-// QueuesBeyondEnd returns the start offsets that are beyond the end of their log. [Queues] also reads the ends last.
+// QueuesBeyondEnd returns the start offsets that are beyond the end of their log. [Queues] reads the ends after the start offsets, so a
+// busy queue does not seem to be ahead.
 func QueuesBeyondEnd(queues []diagnose.Queue) (beyond []diagnose.Position) {
 	for _, q := range queues {
 		for _, p := range q.Partitions {
@@ -85,8 +86,9 @@ func QueuesBeyondEnd(queues []diagnose.Queue) (beyond []diagnose.Position) {
 	return beyond
 }
 
-// WithoutCopies removes the positions in topics that a mirror copies, because their next records come with the source's offsets.
-// It also removes those in topics whose settings it cannot read, and then returns an error too.
+// WithoutCopies removes the positions (offsets of groups) in topics that a mirror copies. There an offset beyond the end is no fault,
+// because the mirror may not have copied that far yet. It also removes those in topics whose settings it cannot read, and then returns
+// an error too.
 func WithoutCopies(ctx context.Context, q TopicQuery, positions []diagnose.Position) ([]diagnose.Position, error) {
 	if len(positions) == 0 {
 		return nil, nil

@@ -18,6 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
+// loadPatience is how long AskJobs waits for a leader that is still loading the queue's state.
 const loadPatience = 5 * time.Second
 
 // AskJobs asks the leader of a partition for the jobs of a queue. If the leader reports that the list is unavailable,
@@ -34,7 +35,7 @@ func AskJobs(
 		send := client.Broker(int(leader)).Request
 		got := report.Ask[sharestatus.Jobs](ctx, send, kmsg.ConfigResourceTypeGroupConfig, q.Name(), group)[group]
 		switch {
-		case errors.Is(got.Err, report.ErrMissing), errors.Is(got.Err, kerr.InvalidRequest): // the broker lacks the setting
+		case errors.Is(got.Err, report.ErrMissing), errors.Is(got.Err, kerr.InvalidRequest): // the broker lacks this report
 			return none, fmt.Errorf("broker %d cannot list jobs; it needs a newer release of Gracchus", leader)
 		case got.Err != nil:
 			return got.Report, got.Err

@@ -21,7 +21,7 @@ type QueueSupport struct {
 	Older []int32
 }
 
-// brokerPatience is how long to wait for each broker when all brokers are asked. A brokerWait adds as much after a timeout.
+// brokerPatience is how long to wait for each broker when all brokers are asked.
 const brokerPatience = 2 * time.Second
 
 // FindQueueSupport asks the brokers for the feature queue.version. It leaves out those that do not respond.

@@ -28,8 +28,8 @@ func RelaySettings(ctx context.Context, q TopicQuery) ([]diagnose.RelayTopic, er
 	if err != nil {
 		return topics, err
 	}
-	// First find the relay topics by asking for one setting: the failed topic, which only relay topics have. The test looks only
-	// at the setting's name, because an Apache Kafka broker hides the values of settings that it does not know.
+	// First find the relay topics by asking for one setting: FailedTopic, which only relay topics have. The test looks only at the
+	// setting's name, because an Apache Kafka broker hides the values of settings that it does not know.
 	isRelay := func(r kmsg.DescribeConfigsResponseResource) bool {
 		return slices.ContainsFunc(r.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool { return c.Name == relayconfig.FailedTopic })
 	}

@@ -80,7 +80,7 @@ type RuleSupport struct {
 	Err                          error // why the first broker of Unknown did not say
 }
 
-// FindRuleSupport asks each of the brokers whether it enforces rules.
+// FindRuleSupport asks each of the brokers whether it enforces rules. A broker does if it shows a value for the setting NamePattern.
 func FindRuleSupport(ctx context.Context, client *kgo.Client, brokers []int32) (s RuleSupport) {
 	ctx, cancel := context.WithTimeout(ctx, brokerPatience)
 	defer cancel()

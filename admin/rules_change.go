@@ -75,8 +75,8 @@ func (c ConfigChange) Broker(ctx context.Context, client *kgo.Client, s ConfigSt
 	return c.Resource.Broker(ctx, client)
 }
 
-// CheckRules returns the first mistake in a change of rules that no broker would check. Such brokers hide the stored values, so it
-// checks only the rules of which the change sets all that remain.
+// CheckRules returns the first mistake in a change of rules that no broker would check. Brokers that do not know rules hide their
+// stored values. So it skips a rule that keeps a stored setting, which it cannot read.
 func (c ConfigChange) CheckRules(s ConfigState) error {
 	if len(s.Rules.Enforcing) > 0 || len(s.Rules.Ignoring) == 0 {
 		return nil

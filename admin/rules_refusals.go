@@ -13,8 +13,8 @@ import (
 
 // The responses to DeleteRecords and Metadata have no text. This file finds the rule behind their POLICY_VIOLATION.
 
-// CheckRules returns an error if the brokers will refuse a planned trim because a rule protects the topic. It only serves texts: the
-// user may lack the right to read the rules, and a broker may still show a rule that is gone.
+// CheckRules returns an error if the brokers will refuse a planned trim because a rule protects the topic. The result is only good for
+// messages: the user may lack the right to read the rules, and a broker may still show a rule that is gone.
 func (t *Trim) CheckRules(ctx context.Context) error {
 	return RulesForWarnings(ctx, t.client).CheckTrim(t.settings.RuleTopic(t.Topic))
 }

@@ -14,8 +14,9 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// RuleViolations returns the values of existing topics that break a bound, by topic. It judges by the defaults of one broker. If it
-// cannot read the settings of some topics, it returns the first error together with the violations of the others.
+// RuleViolations returns the values of existing topics that are outside the limits (bounds) of a rule, by topic. It judges by the
+// defaults of one broker. If it cannot read the settings of some topics, it returns the first error together with the violations of the
+// others.
 func RuleViolations(ctx context.Context, q TopicQuery, rules *topicrules.Set) (map[string][]topicrules.Violation, error) {
 	covered := lists.Filter(q.ordinaryTopics(), rules.Covers)
 	hasBounds := slices.ContainsFunc(rules.Rules, func(r *topicrules.Rule) bool { return len(r.Bounds) > 0 })
@@ -45,6 +46,7 @@ func RuleViolations(ctx context.Context, q TopicQuery, rules *topicrules.Set) (m
 		limited, cancel := context.WithTimeout(ctx, q.patience())
 		err := eachConfig(limited, from, kmsg.DescribeConfigsRequest{}, kmsg.ConfigResourceTypeTopic, batch, judge)
 		cancel()
+		// A joined error has one error for each topic that failed. Any other error means that the request itself failed.
 		ofTopics, hasResponded := err.(interface{ Unwrap() []error })
 		if hasResponded {
 			errs = append(errs, ofTopics.Unwrap()...)

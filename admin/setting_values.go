@@ -133,7 +133,8 @@ func unitOf(name string) *unit {
 	return nil
 }
 
-// boundedSetting returns the topic setting that a setting of a rule for topics limits, or "".
+// boundedSetting returns the topic setting that a setting of a rule for topics limits, or "". Such a name ends with the topic setting
+// and one more word, the kind of limit.
 func boundedSetting(name string) string {
 	_, key := ruleconfig.Split(name)
 	bound, isOfSetting := strings.CutPrefix(key, ruleconfig.ConfigPrefix)

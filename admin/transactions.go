@@ -201,7 +201,7 @@ func addOffsets(list []diagnose.Transaction, open []openPartition) (orphans []op
 
 // hangingTransactions returns one transaction in the state Hanging for each producer in orphans. orphans is sorted by producer.
 //
-// listed has the coordinators' transactions. It can have gaps: if listing them has failed with listErr, or if the brokers have
+// listed has the coordinators' transactions. It can be incomplete: if listing them has failed with listErr, or if the brokers have
 // silently left some out. A producer that is not listed could then be healthy, and gets the state UnknownOwner.
 func hangingTransactions(
 	ctx context.Context, client *kgo.Client, orphans []openPartition, listed []diagnose.Transaction, listErr error,

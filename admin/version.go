@@ -19,8 +19,8 @@ const softwareName, softwareVersion = "gracchus", "1"
 // would list one process as two applications.
 func OwnSoftware() kgo.Opt { return kgo.SoftwareNameAndVersion(softwareName, softwareVersion) }
 
-// A queue's worker gives back the records that it has fetched and not handled. The brokers count no delivery for these if the
-// client's software is "kgo". So the worker reports that name, and has the program's name in place of a version.
+// A queue's worker gives back the records that it has fetched and not handled. The brokers do not raise the delivery count of these
+// records if the client's software name is "kgo". So the worker reports that name, and sends "gracchus" as its version.
 const workerSoftwareName, workerSoftwareVersion = "kgo", softwareName
 
 // WorkerSoftware is like [OwnSoftware], for the client of a queue's worker.

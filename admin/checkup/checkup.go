@@ -51,6 +51,7 @@ type Result struct {
 
 // Run runs all checks. A check that fails, or that the end of ctx interrupts, adds an unknown fact to the result.
 func Run(ctx context.Context, c Cluster) *Result {
+	// listing serves as the lock of e.listed, the list of groups that the checks share.
 	e := &examination{Cluster: c, listing: budget.NewSlots(1)}
 	if e.Visit == nil {
 		e.Visit = e.ping
