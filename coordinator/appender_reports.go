@@ -2,8 +2,8 @@ package coordinator
 
 import "slices"
 
-// resultReports tracks how far an appender has reported its acknowledged batches to the state machines that wrote them. The
-// appender's mutex guards it.
+// resultReports tracks how far an appender (the writer of a partition) has reported its acknowledged batches to the state machines that
+// wrote them, so that no record is deleted too early. The appender's mutex guards it.
 type resultReports struct {
 	// running has the base offsets of the batches that are being reported, oldest first. There can be several, because the
 	// next batch does not wait for a report.

@@ -26,7 +26,7 @@ type Entry[M StateMachine[A], A any] struct {
 	timerAt time.Time // when the timer fires; zero if it is not set
 
 	labelRevision uint64                    // the revision of the labels from which e.links was built
-	links         []labelLink[*Entry[M, A]] // the entry's links in that index; the index's mutex guards their content
+	links         []labelLink[*Entry[M, A]] // the entry's places in the partition's index of labels; the index's mutex guards their content
 
 	report reportState // what the caller of Runtime.TakeChanges has seen of this entry
 }

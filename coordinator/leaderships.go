@@ -53,7 +53,7 @@ func (r *Runtime[M, A]) changeRole(e RoleChange) (ended *Partition[M, A]) {
 		return nil
 	}
 	if e.Deleted {
-		delete(r.epochs, number) // the next topic of that name begins with epoch 0
+		delete(r.epochs, number) // a new topic of that name begins with epoch 0
 	} else {
 		r.epochs[number] = e.Epoch
 	}

@@ -72,7 +72,7 @@ func (r *Runtime[M, A]) tryLoad(p *Partition[M, A]) error {
 		}
 	}
 	p.hasGap.Store(replay.HasGap)
-	p.appender.loaded(end)
+	p.appender.loaded(end) // tells the partition's writer where the log ends
 	machines := replay.Loader.Finish(time.Now())
 	n := len(machines)
 	if serving := p.serve(machines); !serving {

@@ -20,7 +20,7 @@ type Partition[M StateMachine[A], A any] struct {
 	Epoch  int32 // the leader epoch in which the leadership began
 
 	runtime      *Runtime[M, A]
-	appender     *appender
+	appender     *appender        // appends the state machines' writes to the log, in order
 	transactions openTransactions // which keys have records in each producer's open transaction
 	index        labelIndex[*Entry[M, A]]
 	ctx          context.Context // ends with the leadership
@@ -70,7 +70,8 @@ func (p *Partition[M, A]) Loading() bool {
 // HasGap reports whether the load has found a gap in the log.
 func (p *Partition[M, A]) HasGap() bool { return p.hasGap.Load() }
 
-// Reread gives the records that are in the log now to a loader. It takes its turn with the loads. Its errors are those of the log.
+// Reread gives the records that are in the log now to a loader. It counts against the limit of concurrent loads, and may have to wait.
+// Its errors are those of the log.
 func (p *Partition[M, A]) Reread(ctx context.Context, loader Loader[M]) error {
 	if err := p.runtime.loadSlots.Acquire(ctx); err != nil {
 		return err

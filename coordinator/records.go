@@ -69,6 +69,7 @@ func (b *BatchBuilder) Build(kind Kind, maxBytes int) (record.Batch, error) {
 	case kind.Transactional:
 		b.records.SetProducer(kind.ProducerID, kind.ProducerEpoch, b.BaseSequence)
 	case kind.Synced:
+		// This special sequence number tells each replica to sync the batch.
 		b.records.SetProducer(record.NoProducerID, record.NoProducerEpoch, record.SyncSequence)
 	default:
 		b.records.SetProducer(record.NoProducerID, record.NoProducerEpoch, b.BaseSequence)

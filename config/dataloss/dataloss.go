@@ -51,8 +51,8 @@ func Defaults() map[string]string {
 	return names
 }
 
-// OfMirrorNote returns the effect of a change of a broker setting, if that is the note which says which retention a mirror obeys.
-// Otherwise it returns "". The name of such a note contains that of its mirror, so Find cannot know it.
+// OfMirrorNote returns the effect of a change of a broker setting, if that setting is a [mirrorconfig.RulesNote], which says which
+// retention a mirror obeys. Otherwise it returns "". The name of such a note contains that of its mirror, so Find cannot know it.
 func OfMirrorNote(name string, isRemoved bool) string {
 	switch {
 	case !mirrorconfig.IsRulesNote(name):

@@ -240,6 +240,7 @@ func (b *Broker) warn(format string, args ...any) {
 	b.Warnings = append(b.Warnings, fmt.Sprintf(format, args...))
 }
 
+// values has the properties that the operator has set, by name.
 type values map[string]string
 
 func (v values) text(name, otherwise string) string {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// TopicLost lists the partitions that may have lost their last records here, and have yet to copy them again. An item is
-// partition:limit:committed:epoch:cause, such as "0:10100:80:100007:power-failure".
+// TopicLost is a topic setting. It lists the partitions that may have lost their last records (their "tail") in this cluster, and have
+// yet to copy them from the source again. An item is partition:limit:committed:epoch:cause, such as "0:10100:80:100007:power-failure".
 const TopicLost = Prefix + "lost"
 
 // LostTail is one item of TopicLost. It has no effect on a log that has reached Limit.
@@ -19,7 +19,7 @@ type LostTail struct {
 
 // LostTails returns the value of TopicLost by partition, or nil.
 func LostTails(settings map[string]string) map[int32]LostTail {
-	if settings[TopicMirror] == "" { // a broker that does not know the setting has left it behind
+	if settings[TopicMirror] == "" { // the topic has left its mirror, and a broker that does not know TopicLost has not removed it
 		return nil
 	}
 	return parseLost(settings[TopicLost])

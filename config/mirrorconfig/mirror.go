@@ -1,7 +1,9 @@
 // Package mirrorconfig has the settings of mirrors and of their topics. It is not a promised API.
 //
-// Package mirror defines the words of mirrors. A mirror is defined in the cluster-wide dynamic configuration, by settings with
-// names like gracchus.mirror.<name>.<key>. Each of its topics has two settings: the name of the mirror, and a state.
+// Package mirror defines the words of mirrors. In short: a switch promotes the copies, so that they stop following the source and take
+// writes. A drill rehearses a switch, and its writes are discarded afterwards. A fork is the first offset at which a log differs from
+// the source's. A mirror is defined in the cluster-wide dynamic configuration, by settings with names like
+// gracchus.mirror.<name>.<key>. Each of its topics has two settings: the name of the mirror, and a state.
 package mirrorconfig
 
 import (
@@ -82,7 +84,7 @@ func CheckName(name string) error {
 // Pattern selects topics or groups. The zero value selects none.
 type Pattern struct {
 	whole            *regexp.Regexp
-	skipsSystemNames bool
+	skipsSystemNames bool // see IsSystemName
 }
 
 // IsSystemName reports whether a name begins with two underscores. Brokers and tools such as monitors use such names for their
@@ -125,8 +127,8 @@ type Mirror struct {
 	Config            map[string]string // topic settings that override the source's values
 	Err               error             // why the definition cannot be used
 
-	EarlierRules bool // see RulesNote; Topics and Groups obey it
-	ACLsPaused   bool // see ACLsNote
+	EarlierRules bool // the mirror has a RulesNote, so Topics and Groups skip system names
+	ACLsPaused   bool // a switch has stopped the copying of ACLs; see ACLsNote
 }
 
 // Parse returns the mirrors in the dynamic configuration for all brokers, by name.
@@ -156,7 +158,7 @@ func Parse(settings map[string]string) map[string]*Mirror {
 	return mirrors
 }
 
-// The key config.<name> gives the mirror's topics the setting <name>.
+// set applies one setting to the definition. The key config.<name> gives the mirror's topics the setting <name>.
 func (m *Mirror) set(key, value string) (err error) {
 	switch name, isConfig := strings.CutPrefix(key, ConfigPrefix); {
 	case isConfig && strings.HasPrefix(name, "gracchus."):

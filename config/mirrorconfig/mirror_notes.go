@@ -19,7 +19,7 @@ const (
 	// two underscores, and its retention.ms and retention.bytes have no effect until the switch.
 	RulesNote    = "rules"
 	EarlierRules = "earlier"
-	// ACLsNote says that a switch has taken the setting ACLs from the mirror.
+	// ACLsNote says that a switch has removed the mirror's setting "acls", so that the source's ACLs are no longer copied.
 	ACLsNote   = "acls"
 	ACLsPaused = "paused"
 )

@@ -13,14 +13,16 @@ import (
 const (
 	// TopicCreated is when the mirror created the topic. A topic that existed before the mirror has no such setting.
 	TopicCreated = Prefix + "created.ms"
-	// TopicStopped lists the partitions that a fault keeps from being copied, such as "0:stale 3:diverged".
+	// TopicStopped lists the partitions that a fault keeps from being copied, such as "0:stale 3:diverged". A diverged partition has
+	// records that the source lacks. A stale one is compacted, and has missed tombstones or transaction markers.
 	TopicStopped = Prefix + "stopped"
 	// TopicEnds is set when the topic begins to take writes. It has the end offset of the copied records of each partition. For
 	// example, "17 0 250" is for the partitions 0, 1 and 2.
 	TopicEnds = Prefix + "ends"
 	// TopicForks has the forks of partitions, such as "0:17 3:0". A log is truncated at its fork before it is copied again.
 	TopicForks = Prefix + "forks"
-	// TopicUnfenced has the state to which a fenced topic returns when its fence is lifted.
+	// TopicUnfenced has the state to which a fenced topic returns when its fence is lifted. A fenced topic refuses producers, because
+	// another cluster takes it over.
 	TopicUnfenced = Prefix + "unfenced"
 )
 

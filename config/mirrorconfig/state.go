@@ -8,12 +8,12 @@ type State string
 const (
 	NoState    State = ""           // no mirror has touched the topic
 	Following  State = "following"  // the leaders copy the source
-	Stopping   State = "stopping"   // the leaders end the copy; then the topic is promoted
+	Stopping   State = "stopping"   // the leaders stop copying; then the topic is promoted
 	Promoted   State = "promoted"   // the leaders take writes
 	Fenced     State = "fenced"     // the leaders refuse producers, because another cluster takes over from this one
 	Discarding State = "discarding" // the leaders truncate their logs at the forks; then the topic follows again
 
-	DrillStarting State = "drill-starting" // the leaders end the copy for a drill
+	DrillStarting State = "drill-starting" // the leaders stop copying, for a drill
 	Drill         State = "drill"          // the leaders take writes, and keep all records from before the drill
 	DrillEnding   State = "drill-ending"   // the leaders truncate the records of the drill; then the topic follows again
 )
@@ -31,7 +31,7 @@ func (s State) TakesWrites() bool { return s.IsOrdinary() || s == Drill }
 // settings and its log start offsets. An unknown state, which a later release has written, also counts as a copy.
 func (s State) IsCopy() bool { return !s.IsOrdinary() && s != Fenced }
 
-// IsStopping reports whether the leaders end the copy. The controller then lets the topic take writes.
+// IsStopping reports whether the leaders are about to stop copying. The controller then lets the topic take writes.
 func (s State) IsStopping() bool { return s == Stopping || s == DrillStarting }
 
 // IsDiscarding reports whether the leaders truncate their logs at the offsets in the setting TopicForks.

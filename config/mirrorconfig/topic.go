@@ -17,10 +17,10 @@ type Topic struct {
 	State            State
 	StateBeforeFence State  // set only while State is Fenced
 	Created          string // when the mirror created the topic, in Unix ms
-	Stopped          string // see TopicStopped
-	Ends             string // see TopicEnds
-	Forks            string // see TopicForks
-	Lost             string // see TopicLost
+	Stopped          string // the partitions that a fault keeps from being copied; see TopicStopped
+	Ends             string // where the copied records of each partition end; see TopicEnds
+	Forks            string // the offsets from which partitions are to be truncated; see TopicForks
+	Lost             string // the partitions that may have lost their last records; see TopicLost
 }
 
 // TopicOf picks a Topic from all settings of a topic.
@@ -87,6 +87,7 @@ const RecordLimitSetting = "max.decompressed.message.bytes"
 // NoRecordLimit is the default value of RecordLimitSetting.
 const NoRecordLimit = "2147483639"
 
+// copied has the topic settings that a copy takes from the source.
 var copied = []string{
 	"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms",
 	"min.compaction.lag.ms", "max.compaction.lag.ms", "min.cleanable.dirty.ratio", "max.message.bytes",

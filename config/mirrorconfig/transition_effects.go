@@ -19,6 +19,8 @@ func follow(t Topic, c change) (Topic, error) {
 	return Topic{Mirror: c.wanted.Mirror, State: Following, Stopped: t.Stopped}, nil
 }
 
+// discardFromForks stores the forks that the client names. Their partitions must be "diverged": they have records that the source
+// lacks.
 func discardFromForks(t Topic, c change) (Topic, error) {
 	forks, err := ParseForks(c.wanted.Forks)
 	if err != nil {
@@ -35,6 +37,7 @@ func discardFromForks(t Topic, c change) (Topic, error) {
 		_, hasFork := forks[partition]
 		return hasFork
 	}
+	// The operator gives up the last records of these partitions, so they no longer count as lost.
 	return t.WithoutLost(isDiscarded), nil
 }
 
@@ -55,7 +58,7 @@ func followAfterDiscard(t Topic, c change) (Topic, error) {
 	forks, _ := ParseForks(t.Forks)
 	truncated := map[int32]string{}
 	for partition := range forks {
-		truncated[partition] = ""
+		truncated[partition] = "" // for WithStopped, an empty state removes the partition
 	}
 	t.Forks = ""
 	return t.WithStopped(truncated), nil
@@ -97,7 +100,7 @@ func dropForksAndEnds(t Topic, _ change) (Topic, error) {
 	return t, nil
 }
 
-// fence saves the old state for unfence.
+// fence is for a topic that begins to refuse producers. It saves the old state for unfence.
 func fence(t Topic, c change) (Topic, error) {
 	t.StateBeforeFence = c.before.State
 	return t, nil

@@ -10,7 +10,7 @@ type Actor int
 
 const (
 	Client     Actor = iota // a command, with IncrementalAlterConfigs
-	Controller              // the controller, when all leaders have ended their copy
+	Controller              // the controller, when all leaders have stopped copying
 	Restore                 // the restore of a backup
 )
 
@@ -41,7 +41,7 @@ var transitions = []transition{
 	{by: Client, from: []State{Following}, asked: DrillStarting, level: 3, apply: setStateOnly},
 	{by: Controller, from: []State{DrillStarting}, asked: Drill, level: 0, apply: storeEnds},
 	{by: Client, from: []State{Drill}, asked: DrillStarting, level: 0, apply: ignoreRequest}, // a repeated command finds the drill begun
-	// DELETES the records that were written in the drill: those at and above the ends.
+	// DELETES the records that were written in the drill: those after the copied ones (Topic.Ends).
 	{by: Client, from: []State{Drill}, asked: DrillEnding, level: 3, apply: discardFromEnds},
 	{by: Client, from: []State{DrillEnding}, asked: Following, level: 3, apply: followAfterDrill},
 	{by: Client, from: []State{Drill}, asked: Promoted, level: 0, apply: setStateOnly}, // a fail-over keeps the records of the drill

@@ -2,9 +2,9 @@ package relayconfig
 
 import "strings"
 
-// pattern matches a value, which is a record's routing key or header, as in a topic exchange of AMQP. Dots separate the words
-// of both. In the pattern, "*" stands for exactly one word, and "#" for any number of words, or none. So "eu.*.#" matches "eu.de"
-// and "eu.de.berlin", but not "eu".
+// pattern matches a value, which is a record's routing key or header, as in a topic exchange of AMQP. Dots separate the words of both.
+// In the pattern, "*" stands for exactly one word, and "#" for any number of words, or none. So "eu.*.#" matches "eu.de" and
+// "eu.de.berlin", but not "eu".
 type pattern struct {
 	words    []word
 	minWords int // a value with fewer words cannot match

@@ -22,6 +22,7 @@ type Subject struct {
 	key    value
 }
 
+// value is a routing key or the value of a header, split into words at its dots.
 type value struct {
 	words   [][]byte
 	tooLong bool

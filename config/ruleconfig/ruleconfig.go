@@ -1,4 +1,5 @@
-// Package ruleconfig has the names of the settings of the rules for topics. Package cluster/topicrules explains and parses them.
+// Package ruleconfig has the names of the settings of the rules for topics. A rule selects topics by name, and can protect them, or set
+// bounds for their partitions, replicas and settings. Package cluster/topicrules parses the rules.
 package ruleconfig
 
 import (

@@ -19,6 +19,7 @@ const (
 	mechanismsProperty = "sasl.enabled.mechanisms"
 )
 
+// userPlan is the state of addUsers while it goes through the listeners.
 type userPlan struct {
 	accounts         accounts // the users in the variables
 	modulesAreInFile bool     // a file of the operator has the login modules, so none is generated

@@ -110,7 +110,8 @@ var securityFeatures = []struct {
 }
 
 // isForSecurityThatIsOff reports whether a property is about TLS or SASL, and the variables say that this feature is off, as
-// ssl.enabled=false and security.protocol=PLAINTEXT do. No listener may use the feature. So nobody counts on a protection that is missing.
+// ssl.enabled=false and security.protocol=PLAINTEXT do. No listener may use the feature. Then nobody counts on a protection that is
+// missing.
 func (j unknownJudge) isForSecurityThatIsOff(property string) bool {
 	for _, feature := range securityFeatures {
 		if !feature.switches().MatchString(property) && !feature.details().MatchString(property) {

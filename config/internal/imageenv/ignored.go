@@ -34,7 +34,8 @@ type unknownJudge struct {
 	nearest    func(misspelt string) string
 }
 
-// isRiskyTypo reports whether an unknown property is nearly one about security or data, and asks for another value than that has.
+// isRiskyTypo reports whether an unknown property looks like a misspelling of a property about security or data, and asks for a value
+// that is not in effect.
 func (j unknownJudge) isRiskyTypo(property string) bool {
 	meant, value := j.nearest(property), j.props.value(property)
 	if value == j.inEffect[meant] {

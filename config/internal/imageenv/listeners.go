@@ -78,7 +78,7 @@ func (c *Container) addListeners() error {
 	isBitnamiVariable := strings.HasPrefix(variable, "KAFKA_CFG_")
 	isOnlyPlaintext := strings.HasPrefix(advertised, "PLAINTEXT://") && !strings.Contains(advertised, ",")
 	if isBitnamiVariable && isOnlyPlaintext {
-		// Bitnami's image listens on Kafka's default port, whichever port is advertised. fill sets only a missing property.
+		// Bitnami's image listens on Kafka's default port, whichever port is advertised.
 		c.Properties.fill("listeners", "PLAINTEXT://:9092")
 		return nil
 	}

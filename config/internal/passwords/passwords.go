@@ -168,6 +168,7 @@ func (v *value) decryptCBC(block cipher.Block) ([]byte, error) {
 // javaLength returns the length that Java's String has, which counts UTF-16 code units.
 func javaLength(s string) int { return len(utf16.Encode([]rune(s))) }
 
+// value is an encrypted password with its parameters.
 type value struct {
 	keyFactory, cipher            string
 	keyLength, iterations, length int // length is the javaLength of the password
