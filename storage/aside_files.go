@@ -15,7 +15,7 @@ import (
 // only the directory's maintenance goroutine removes them.
 type asideFiles struct {
 	dir        *directory
-	unfinished []string // the paths of copies that a crash has interrupted; after load, only the maintenance goroutine uses it
+	unfinished []string // the paths of files whose writing a crash has interrupted; after load, only the maintenance goroutine uses it
 
 	mu     sync.Mutex  // never held while the disk is used
 	files  []AsideFile // oldest first
@@ -39,7 +39,7 @@ func (a *asideFiles) load() error {
 		return err
 	}
 	for _, e := range entries {
-		name, unfinished := strings.CutSuffix(e.Name(), unfinishedSuffix) // a copy has this suffix until it is complete
+		name, unfinished := strings.CutSuffix(e.Name(), unfinishedSuffix) // a file has this suffix until it is complete
 		if e.IsDir() {
 			continue
 		}

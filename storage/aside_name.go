@@ -17,7 +17,7 @@ const (
 	asidePrefix      = "gracchus-aside."
 	damagedPrefix    = "gracchus-damaged." // in place of asidePrefix, for bytes that have failed a check
 	asideSuffix      = ".log"
-	unfinishedSuffix = ".tmp" // follows asideSuffix while a copy is written
+	unfinishedSuffix = ".tmp" // follows asideSuffix while the file is written
 	asideTimeLayout  = "20060102T150405.000Z"
 
 	// AsidePattern matches the names of all files with records that were set aside.

@@ -18,8 +18,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// The state epoch fences the writers of an earlier state.
-
 // ClientConfig is what a Client needs. Only Logger is optional.
 type ClientConfig struct {
 	BrokerID int32

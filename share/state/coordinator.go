@@ -140,7 +140,7 @@ func (c *Coordinator) handle(name string, r *Request) {
 		return
 	}
 	var fx effects
-	m, now := e.Begin()
+	m, now := e.Begin() // locks the state machine; End unlocks it, and carries out fx
 	m.handle(now, r, &fx)
 	e.End(&fx)
 }

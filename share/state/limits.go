@@ -2,9 +2,9 @@ package state
 
 import "slices"
 
-// This file limits the size of states. A state that nears its limit is "full": the leader is told to deliver no new
-// records. At the limit, the coordinator refuses writes that only add new records (see mayGrow). It still accepts those
-// that may finish records, so a state can exceed its limit.
+// This file limits the size of states. A state that nears its limit is "full": the leader is told to deliver no new records. At the
+// limit, the coordinator refuses writes that only add new records (see mayGrow). It still accepts those that may finish records, so a
+// state can exceed its limit. m.room says how much memory the coordinator has left.
 
 const (
 	// These are sizes of a state, counted in batches.

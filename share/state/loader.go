@@ -8,8 +8,8 @@ import (
 
 // loader builds the state machines of one partition of __share_group_state, one for each share-partition.
 //
-// A first part is a snapshot record without batches. The later parts are update records, which repeat the state's batches. For
-// example:
+// The first part of a large snapshot is a snapshot record without batches. The later parts are update records, which repeat the state's
+// batches. For example:
 //
 //	offset:  0         1       2           3       4            5
 //	record:  snapshot  update  first part  update  middle part  last part
@@ -32,7 +32,7 @@ func (l *loader) Add(r coordinator.Record) error {
 	if err != nil {
 		return err
 	}
-	if r.Value == nil {
+	if r.Value == nil { // a tombstone
 		delete(l.machines, key)
 		return nil
 	}

@@ -137,12 +137,12 @@ func (s Summary) Lag(end int64, gaps record.Gaps) int64 {
 	return max(end-s.StartOffset-done, 0)
 }
 
-// mayCountGap reports whether CompleteCount is large enough to include a gap. A group passes each batch of a gap at once, and then
-// counts its offsets as complete, as far as 32 bits allow.
+// mayCountGap reports whether CompleteCount is large enough to include a gap. A log stores a gap as record batches without records. A
+// group skips each of them at once, and then counts its offsets as complete, as far as 32 bits allow.
 func (s Summary) mayCountGap(gaps record.Gaps) bool {
 	for _, g := range gaps {
 		if g.To > s.StartOffset {
-			firstBatch := min(g.To-g.From-1, record.GuessedGapOffsets) // at least; the last offset may be a sync point
+			firstBatch := min(g.To-g.From-1, record.GuessedGapOffsets) // the least size of the gap's first batch; its last offset may have its own
 			return g.From < s.StartOffset || int64(s.CompleteCount) >= firstBatch
 		}
 	}

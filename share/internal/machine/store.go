@@ -14,7 +14,8 @@ import (
 
 // This file loads the queue from the share coordinator, and writes its changes there.
 //
-// Each successful request renews the lease, because the coordinator would have refused a leader that was replaced.
+// Each successful request renews the lease, the time for which this leader may deliver records. The reason is that the coordinator
+// would have refused a leader that was replaced.
 
 const (
 	// RetryPause is the time between two attempts to reach the share coordinator. For loads, the pause begins at

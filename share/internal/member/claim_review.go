@@ -5,7 +5,8 @@ import (
 )
 
 const (
-	// abandonedHeadStart is the time that an abandoned record gets to reach the new member, before other records follow.
+	// abandonedHeadStart is the time that an abandoned record (Need.Abandoned) gets to reach the new member, before other records
+	// follow.
 	abandonedHeadStart = time.Second
 	// CooldownFactor sets how long a member gets no extra delivery after a claim has timed out. It is a multiple of
 	// that claim's timeout.
@@ -18,8 +19,9 @@ const (
 // otherwise ends it. In facts, the caller must set Now, LockDuration, HoldsRecords, SessionClosed and Needed. Needed means that a
 // record still waits to be delivered alone, and that this member may get it.
 //
-// A claim waits for the member to finish the records that it holds. The member might hang on one, so the claim has a timeout. But it
-// might also just be slow, so after a timeout, its next claim waits twice as long.
+// A claim waits for the member to finish the records that it holds. It is "granted" once the other brokers report that the member holds
+// none of theirs. The member might hang on a record, so the claim has a timeout. But it might also just be slow, so after a timeout,
+// its next claim waits twice as long.
 func (m *Machine[F, P]) ReviewClaim(id ClaimID, facts Facts) (goesOn bool) {
 	c := &m.claim
 	if !c.is(id) {
@@ -31,7 +33,8 @@ func (m *Machine[F, P]) ReviewClaim(id ClaimID, facts Facts) (goesOn bool) {
 	case facts.SessionClosed:
 		goesOn = false
 	case facts.HoldsRecords && c.deliveredFor.Extra:
-		// The member works on the extra delivery. It must get no other record until it has finished this one.
+		// The member works on an extra delivery, one beyond the record's delivery limit. It must get no other record until it has
+		// finished this one.
 		c.timerStartedAt = facts.Now
 		goesOn = true
 	case facts.HoldsRecords && c.deliveredFor.Abandoned:

@@ -1,6 +1,7 @@
-// Package member decides when one member of a share group gets an exclusive delivery, and claims the member for it (claim.go).
-// Such a delivery shows whether a record is to blame, before the group gives up on that record. [Need] lists the two reasons for
-// one. Package share defines these words.
+// Package member decides when one member of a share group gets an exclusive delivery: one record, while the member holds no other
+// record on any broker. If the member then crashes or stops, that record is to blame. [Need] lists the two reasons for such a delivery,
+// an "extra" delivery and an "abandoned" record. A broker prepares it with a "claim", which asks all brokers to give the member no
+// other records (claim.go). An "attempt" is one try of a fetch to acquire records. A "new" member has had no record from any broker.
 //
 // [Machine] is a pure state machine: it has no lock, goroutine, clock or I/O. Each method is an event, and returns what the caller
 // must do. Times are durations since any fixed moment. The files in testdata show typical sequences.
@@ -15,9 +16,11 @@ import (
 // Need is a set of reasons for an exclusive delivery. The zero value is the empty set. A share-partition has the reasons for which
 // it needs such a delivery, and a member is eligible for some reasons. A delivery is made for the reasons that both have.
 type Need struct {
-	// Extra means that a record needs an extra delivery.
+	// Extra means that a record has lost the lock of its last allowed delivery while its member also held other records. It gets one
+	// delivery beyond the limit.
 	Extra bool
-	// Abandoned means that a member has abandoned a record (stop.go), which the next new member tests.
+	// Abandoned means that a member has stopped without finishing its very first record (stop.go). The next new member tests that
+	// record.
 	Abandoned bool
 }
 
@@ -26,7 +29,7 @@ func (n Need) And(other Need) Need {
 	return Need{Extra: n.Extra && other.Extra, Abandoned: n.Abandoned && other.Abandoned}
 }
 
-// history says whether the member has had records. A "new" member has had none from any broker.
+// history says whether the member has had records.
 type history int8
 
 const (

@@ -43,7 +43,7 @@ func (q *Queue) Expire(rules *Rules, now time.Duration) {
 func (s *span) releaseLock(rules *Rules, now time.Duration, counters *Counters) {
 	var wait time.Duration
 	cause := state.DeliveryLimit // what the dead letter gives as its cause, if there is no further delivery
-	if s.holder != 0 {           // the session still exists, so the lock has expired
+	if s.holder != 0 {           // the holder is 0 only if its session has ended, so here the lock has expired
 		counters.TimedOut += s.len()
 		wait = rules.Wait(s.deliveryCount)
 		cause = state.LockExpired

@@ -14,8 +14,8 @@ import (
 // maxOldest limits the records that Oldest returns.
 const maxOldest = 1000
 
-// Oldest returns the lowest offsets below upTo that can expire. At most MaxRecords of their records may. Call ExpireRecords next; no
-// fetch may acquire in between.
+// Oldest returns the lowest offsets below upTo that can expire. At most MaxRecords of their records may expire at once. Call
+// ExpireRecords next; no fetch may acquire in between.
 //
 // An ordered queue offers new records only when it knows their keys. So its result may have NeedsKeys instead of offsets. Then read the
 // keys from the log, pass them to AddKeys, and call Oldest again.
@@ -36,7 +36,7 @@ func (q *Queue) Oldest(upTo int64, rules *Rules) Candidates {
 	}
 	lowest := lowestOffsets(candidates, limit, upTo)
 	if n := len(lowest); n > 0 && lowest[n-1].First == q.end {
-		lowest[n-1].Last = upTo - 1 // MaxRecords limits the new records, so that one call can pass any number of offsets without one
+		lowest[n-1].Last = upTo - 1 // MaxRecords limits the new records, so one call can pass any number of offsets without records
 	}
 	return Candidates{
 		Ranges:     lowest,

@@ -5,8 +5,9 @@ import (
 	"unsafe"
 )
 
-// A keyIndex has an array of records, in which the records of each key form a chain. This file has the hash table that finds the last
-// record of a key. Nothing is ever deleted from the array or the table. Instead, both are rebuilt from the unfinished records.
+// A keyIndex has an array of records, in which the records of each key form a chain. All but the first of a chain are blocked, or have
+// "ended early", for example because they have expired. This file has the hash table that finds the last record of a key. Nothing is
+// ever deleted from the array or the table. Instead, both are rebuilt from the unfinished records.
 
 // keySlot is an entry of the hash table: 1 + the position of a key's last record, or 0 if the slot is empty.
 type keySlot uint32

@@ -32,6 +32,7 @@ func (o *order) bytes() int64 {
 // the batch's own records, and the later ones wait.
 func (o *order) stoppedByUnreadable() bool { return o.atUnreadableBatch && o.index.unfinishedCount > 0 }
 
+// maxBlockedAhead is the number of blocked records from which the queue avoids reading more keys.
 const maxBlockedAhead = 32 << 10
 
 // hasReadFarAhead reports whether very many records are blocked. A fetch then reads more keys only if it has found no record at all.

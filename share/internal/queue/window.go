@@ -35,8 +35,8 @@ func (q *Queue) stateIsFull(rules *Rules) bool {
 }
 
 // locksWholeWindow reports whether Kafka's rule applies. With that rule, one record that stays unfinished for long stops the partition.
-// So it does not apply to a group with back-offs, or to a job queue. It is also suspended while a dead letter is unwritten, or while a
-// back-off from earlier settings still runs.
+// So it does not apply to a group with back-offs, or to a job queue, which uses extensions such as a prefetch. It is also suspended
+// while a dead letter is unwritten, or while a back-off from earlier settings still runs.
 func (q *Queue) locksWholeWindow(rules *Rules) bool {
 	isPlainGroup := len(rules.Backoff) == 0 && !rules.IsJobQueue()
 	backoffRuns := q.countByPhase[waiting] > 0 || q.backlog.lastDue > q.now
