@@ -12,7 +12,7 @@ import (
 
 // accept accepts connections until the listener is closed.
 func (s *Server) accept(l *Listener) {
-	if !s.mayAccept(l) {
+	if !s.mayAccept(l) { // a listener for clients may wait here until Server.Open
 		return
 	}
 	if s.overflow.takes(l) {

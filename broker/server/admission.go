@@ -31,7 +31,7 @@ func (a *admission) enter(c *conn, route *Route, b *budgets, size int) error {
 	if b == &c.srv.brokers {
 		a.lane = route.brokers
 	}
-	if route.Records && a.lane == route.clients {
+	if route.Records && a.lane == route.clients { // a client's fetch
 		if err := a.acquireFetchSlot(c, route, size); err != nil {
 			return err
 		}
@@ -39,7 +39,7 @@ func (a *admission) enter(c *conn, route *Route, b *budgets, size int) error {
 	if err := a.acquireSlot(c); err != nil {
 		return err
 	}
-	if err := a.lane.waitToBuild(c); err != nil {
+	if err := a.lane.waitToBuild(c); err != nil { // waits for memory for another response
 		return err
 	}
 	a.building = true

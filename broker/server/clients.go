@@ -10,7 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security"
 )
 
-// This file connects the server with the table of clients (package clienttable).
+// This file connects the server with the table of clients (package clienttable). The table groups connections into applications, by
+// their user, address and client id.
 
 // Clients returns the table of the applications that use the server.
 func (r *Request) Clients() *clienttable.Table { return r.conn.srv.applications }

@@ -77,8 +77,8 @@ func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 	c.sender = sender{conn: nc, pool: s.pool, touch: c.frames.touch, transfer: &c.transfer, producers: s.cfg.Producers}
 	if !l.Internal {
 		c.frames.budgetsFor = c.frameBudgetsFor
-		// A connection may get a wider chunk than usual. The extra bytes come from the clients' memory for large frames. They are
-		// taken from its part "early", because no frame ever waits for that part.
+		// A connection may get a wider chunk than usual. The extra bytes come from the clients' memory for large frames. They are taken
+		// from its part "early" (see frameBudgets), because no frame ever waits for that part.
 		c.frames.wideChunkBudget = s.clients.frames.early
 	}
 	if tcp, ok := nc.(*net.TCPConn); ok {
@@ -97,4 +97,5 @@ func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 	return c
 }
 
+// touch records that the connection is active.
 func (c *conn) touch() { c.lastActive.Store(time.Now().UnixNano()) }

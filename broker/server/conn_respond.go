@@ -22,13 +22,13 @@ func (c *conn) respond(r *Request, queueEmpty bool) error {
 	}
 	var response *Response
 	switch r.outcome {
-	case outcomeSilent:
+	case outcomeSilent: // the request gets no response
 		c.throttle(&r.usage, nil)
 		times := r.timingAfterHandler()
 		times.recordWithoutResponse()
 		c.admission.release()
 		return nil
-	case outcomeQueued:
+	case outcomeQueued: // the handler has put the response into the queue
 		c.admission.release()
 		return nil
 	case outcomeEncoded:

@@ -45,8 +45,8 @@ func (c *conn) serve() {
 		c.finish(err)
 		return
 	}
-	c.checkClaim()
-	c.identifyAfterLogin()
+	c.checkClaim()         // the connection may have claimed to be a broker's, to log in ahead of clients
+	c.identifyAfterLogin() // enters the client into the table of clients
 	c.read()
 }
 

@@ -53,7 +53,7 @@ type DelayedResponse struct {
 // connection cannot end until one of them is called.
 func (r *Request) Delay(stopWaiting func()) *DelayedResponse {
 	c := r.conn
-	r.Pause()
+	r.Pause() // the wait does not count against the client's quota for request time
 	l := &DelayedResponse{usage: r.usage, header: r.responseHeader(), conn: c}
 	r.outcome = outcomeQueued
 	l.slot = c.responses.pushDelayed(stopWaiting, r.timingAfterHandler())

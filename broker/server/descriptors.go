@@ -46,7 +46,7 @@ func (s *Server) borrowDescriptor(l *Listener) bool {
 		return true
 	}
 	s.logWait(l, "the broker may not open more files: raise ulimit -n, or LimitNOFILE of the service")
-	if s.conns.mayEvictOthers(l) {
+	if s.conns.mayEvictOthers(l) { // l is the inter-broker listener, and clients have another one
 		s.conns.closeIdlest()
 	}
 	return false

@@ -15,7 +15,8 @@
 //   - The overflow holds the connections of the inter-broker listener for which the connection limits have no room.
 //   - A backlog is a range of records that is not in the page cache.
 //
-// Package internal/sys/budget defines the words of budgets, and package cluster/failover what a probe is.
+// A budget is a limit on memory or on concurrent work that connections share. A probe is an ApiVersions request with which a broker
+// tests that another one is alive. A peer is the other end of a connection.
 //
 // # Goroutines
 //
@@ -30,9 +31,9 @@
 // reader then handles further requests of the same key, if the route sets Overlap. Requests of other
 // keys wait until the queue is empty. Pipelined produce requests therefore do not wait for each other.
 //
-// A Fetch without enough records has no response yet. Its handler reserves a place in the queue
-// with [Request.Delay] and returns. The reader waits for the next frame, and notices at once
-// if the client disconnects. The goroutine that completes the fetch sends the response.
+// A Fetch without enough records has no response yet. Its handler reserves a place in the queue with [Request.Delay] and returns; the
+// response is "delayed". The reader waits for the next frame, and notices at once if the client disconnects. The goroutine that
+// completes the fetch sends the response.
 //
 // A queued response is "released" when it may be sent, for example when the replicas have the
 // records. One of three goroutines writes a response:

@@ -95,7 +95,7 @@ func (f *frameReader) fillBody(into []byte) (int, error) {
 // tryReadBody reads the bytes that have arrived into f.bodyFree, and sets f.bodyBytesRead and f.readErr. It returns false if its
 // caller has to wait for bytes.
 func (f *frameReader) tryReadBody(fd uintptr) (done bool) {
-	defer f.transfer.end(f.transfer.begin())
+	defer f.transfer.end(f.transfer.begin()) // the time counts for the client's quota
 	f.bodyBytesRead, f.readErr = f.readNow(fd, f.bodyFree)
 	if f.bodyBytesRead == 0 && f.readErr == nil {
 		f.readErr = io.EOF

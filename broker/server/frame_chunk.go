@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// This file fills the chunk of a frameReader.
+// This file fills the chunk of a frameReader. f.chunk.b[f.r:f.w] has been read from the socket, and is not consumed yet.
 //
 // The reader goroutine of an idle connection may end, to save memory. That takes three steps:
 //
@@ -80,7 +80,7 @@ func (f *frameReader) awaitSocket(callback func(fd uintptr) bool) error {
 // tryReadChunk reads the bytes that have arrived into the chunk. It returns false if its caller has to wait for bytes. Otherwise it
 // has either read some, or set f.readErr.
 func (f *frameReader) tryReadChunk(fd uintptr) (done bool) {
-	defer f.transfer.end(f.transfer.begin())
+	defer f.transfer.end(f.transfer.begin()) // the time counts for the client's quota
 	f.takeChunk()
 	n, err := f.readNow(fd, f.chunk.b[f.w:])
 	switch {

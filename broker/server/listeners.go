@@ -87,7 +87,7 @@ func (s *Server) Remove(socket net.Listener) {
 	l := s.listeners[i]
 	close(l.removed)
 	s.setListeners(slices.Concat(s.listeners[:i], s.listeners[i+1:]))
-	s.running.Add(1)
+	s.running.Add(1) // makes Stop wait for the goroutine below
 	s.mu.Unlock()
 	l.Close()
 	s.conns.wake() // the accepting goroutine may be waiting at the connection limit, and must notice the removal

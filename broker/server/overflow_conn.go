@@ -7,7 +7,10 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file makes sure that only brokers are served in the overflow. A client waits until its connection is admitted, or closed.
+// This file makes sure that only brokers are served in the overflow. A client waits until its connection is admitted, or closed. A
+// connection there is waiting until the limits have room. It is then admitted, or refused because its address exceeds a limit. If a
+// broker runs at that address, it is tolerated instead: it stays open until it sends a client's request. A full overflow first closes
+// the connections without a sign of a broker, which recordSign notes.
 
 // waitBeforeLogin waits until a connection in the overflow may begin its TLS handshake or authentication. Both use the resources
 // that the limits are meant to protect, and both come before the first request shows who has connected. A connection that
@@ -64,7 +67,7 @@ func (c *conn) passOverflow(h *protocol.RequestHeader) error {
 }
 
 // isBrokersClientRequest reports whether a broker sends a request of the kind that clients send, such as the Produce of a relay topic.
-// It uses the budgets of clients, but needs no place: clients may keep theirs for ever.
+// It uses the budgets of clients, but does not wait for admission, because clients may fill the connection limits for ever.
 func (c *conn) isBrokersClientRequest(h *protocol.RequestHeader) bool {
 	// An application may have a number as its client id, too.
 	hasBrokerClientID := h.ClientID == protocol.RelayClientID || (isBrokerID(h.ClientID) && c.overflowEntry.hasBrokerSoftware)

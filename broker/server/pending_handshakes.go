@@ -33,12 +33,12 @@ func (p *pendingHandshakes) init(cfg *Config) {
 	p.limit = cfg.PendingHandshakes
 }
 
-// handshakesFor returns the pendingHandshakes that limit a connection's handshake. Brokers have a separate instance,
-// because they need new connections just when thousands of clients do: after a failure. Before the handshake, only the
-// listener, the address and a claim can tell who connects. While the clients' instance is not busy, a broker may as well use it,
+// handshakesFor returns the pendingHandshakes that limit a connection's handshake. Brokers have a separate instance, because they need
+// new connections just when thousands of clients do: after a failure. Before the handshake, only the listener, the address and the
+// connection's own claim to be a broker's can tell who connects. While the clients' instance is not busy, a broker may as well use it,
 // which saves the look-up of the address.
 func (s *Server) handshakesFor(c *conn) *pendingHandshakes {
-	isBrokerListener := s.conns.mayEvictOthers(c.listener)
+	isBrokerListener := s.conns.mayEvictOthers(c.listener) // true for the inter-broker listener, if clients have another one
 	if isBrokerListener {
 		return &s.brokerHandshakes
 	}

@@ -42,13 +42,13 @@ func (handler ProbeHandler) serve(c *conn, h protocol.RequestHeader, body []byte
 		result := handler(content)
 		resp.UnknownTags.Set(tag, result)
 		if len(result) > 0 {
-			c.srv.overflow.probers.add(c.peer.host)
+			c.srv.overflow.probers.add(c.peer.host) // this address is a broker's, which helps it past the connection limits
 		}
 	})
 	p := newResponse(c.srv.pool)
 	defer p.recycle()
 	p.Buf = resp.AppendTo(protocol.AppendResponseHeader(p.Buf, h.Key, h.Version, h.CorrelationID))
 	c.requestCount++
-	c.single[0] = p
+	c.single[0] = p // gives a slice of one response without an allocation
 	return c.writeResponses(c.single[:])
 }

@@ -62,7 +62,7 @@ func (r *Request) ReleaseReserved() { r.conn.admission.releaseReserved() }
 // Yield calls wait, and lets other requests run meanwhile. Yield releases the request's slot (Route.MaxConcurrent), and waits
 // for one again afterwards. The request keeps its memory during the wait, and a drain of the server does not interrupt it.
 func (r *Request) Yield(wait func()) {
-	r.Pause()
+	r.Pause() // the wait does not count for the quota request_percentage
 	defer r.Resume()
 	a := &r.conn.admission
 	// An expensive fetch holds a second slot, from fetchQueues. That one covers only the beginning of the fetch, so it is not taken again.

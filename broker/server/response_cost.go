@@ -13,7 +13,7 @@ type responseCost struct{ bytes, files int64 }
 // beginSending counts responses that are about to be written. If it returns true, the caller must call endSending. A connection
 // has only one such write at a time, so endSending can look up the cost by the connection.
 func (l *lane) beginSending(c *conn, responses []*Response) bool {
-	if l == nil {
+	if l == nil { // an internal listener has no limits
 		return false
 	}
 	b := l.budget

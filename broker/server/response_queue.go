@@ -133,7 +133,7 @@ func (qr *QueuedResponse) Response() *Response { return qr.response }
 
 // flush writes released responses until the oldest one is not released yet.
 func (q *responseQueue) flush() {
-	growstack.ForAppend()
+	growstack.ForAppend() // grows the stack in one step; sending a file needs as much as an append to a log
 	var batch []*Response
 	for {
 		batch = q.nextBatch(batch[:0])

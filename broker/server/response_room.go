@@ -40,7 +40,7 @@ type fetchLimits struct {
 // whose responses have records (Route.Records) are allowed to call ResponseRoom, and only once for a request.
 func (r *Request) ResponseRoom(wanted int32) int32 {
 	a := &r.conn.admission
-	if a.lane == nil {
+	if a.lane == nil { // an internal listener has no limits
 		return wanted
 	}
 	if wanted <= 0 {

@@ -62,7 +62,7 @@ func (s *sender) sendLent(file Lender, position int64, n int) error {
 		if sendErr == nil {
 			sendErr = s.send(spare.b[:copied], false)
 		}
-		s.paceTiered(sent + copied)
+		s.paceTiered(sent + copied) // pauses while producers are active
 		done += sent + copied
 	}
 	return sendErr

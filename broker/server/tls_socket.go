@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// maxPlaintext and maxRecord are the sizes of the largest TLS record, before and after encryption.
+	// maxPlaintext and maxRecord are the sizes of the largest TLS record, before and after encryption. In this file, a record is a TLS
+	// record.
 	maxPlaintext = 16 << 10
 	maxRecord    = maxPlaintext + 2048 + 5 // TLS lets encryption add 2048 bytes, and the header has 5
 	// recordOverhead is the most that encryption adds to a record that the server sends.

@@ -103,8 +103,8 @@ func (r *Request) IsBrokerProduce() bool {
 	return r.Header.Key == protocol.Produce && r.Header.ClientID == protocol.RelayClientID && r.AllowsCluster(acl.ClusterAction)
 }
 
-// IsBrokerRead reports whether this is a request with which a broker reads such records back, or those for a repair.
-// Like a follower, it may read all topics.
+// IsBrokerRead reports whether this is a request with which a broker reads back the records that it has written (see IsBrokerProduce),
+// or reads records to repair a damaged log. Like a follower, it may read all topics.
 func (r *Request) IsBrokerRead() bool {
 	isRead := r.Header.Key == protocol.Fetch || r.Header.Key == protocol.ListOffsets || r.Header.Key == protocol.OffsetForLeaderEpoch
 	return isRead && r.Header.ClientID == protocol.RelayClientID && r.ServesBrokers() && r.AllowsCluster(acl.ClusterAction)

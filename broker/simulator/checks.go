@@ -76,11 +76,11 @@ func (c *Cluster) CheckEpochs(partition int32, log []byte) {
 	}
 }
 
-// CheckRecords checks that every acknowledged record is there once, in order, at its offset. There
-// may be others, but none twice.
+// CheckRecords checks that every acknowledged record is there once, in order, at its offset. There may be others, but none twice. A
+// record's value begins with the number of its producer, and its own number.
 func (c *Cluster) CheckRecords(partition int32, log []byte, producers []*Producer) {
-	next := map[uint32]uint32{} // of each producer
-	at := map[uint32]map[uint32]int64{}
+	next := map[uint32]uint32{}         // the number of each producer's next record
+	at := map[uint32]map[uint32]int64{} // the offsets, by producer and number of the record
 	for len(log) > 0 {
 		var b record.Batch
 		b, log, _ = record.Next(log)
@@ -121,8 +121,7 @@ func (c *Cluster) CheckRecords(partition int32, log []byte, producers []*Produce
 	}
 }
 
-// NoteRecords records which replicas have the outstanding batches of a producer, and the last
-// acknowledged ones.
+// NoteRecords adds to the history which replicas have the outstanding batches of a producer, and the last acknowledged ones.
 func (c *Cluster) NoteRecords(pr *Producer) {
 	for _, batch := range pr.sent[max(0, pr.acked-2):] {
 		c.Note("producer %d of partition %d: records %d to %d, offset %d",

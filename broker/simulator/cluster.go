@@ -46,7 +46,7 @@ type Cluster struct {
 	seed     uint64
 	embedded bool
 	logger   *slog.Logger
-	roles    *roles
+	roles    *roles         // which broker leads which partition
 	groups   *Groups        // nil unless NewGroups was called
 	running  sync.WaitGroup // the goroutines that Close waits for
 	closing  chan struct{}  // closed when Close begins
@@ -100,7 +100,7 @@ func (c *Cluster) Runs(id int32) bool { return c.Nodes[id-1].Broker() != nil }
 // Go runs f in a goroutine. Close waits for it.
 func (c *Cluster) Go(f func()) { c.running.Go(f) }
 
-// Random returns the random source with this number. Each user takes its own, so that their order does not matter.
+// Random returns the random source with this number. Each goroutine takes its own, so that the order in which they run does not matter.
 func (c *Cluster) Random(user uint64) *rand.Rand { return rand.New(rand.NewPCG(c.seed, user)) }
 
 // Close stops the brokers, the clients and ZooKeeper, in this order. It also waits for the goroutines of killed brokers.

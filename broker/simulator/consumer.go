@@ -20,7 +20,7 @@ type Consumer struct {
 	cluster *Cluster
 	rnd     *rand.Rand
 	wire    *Wire
-	epoch   int32 // the newest that it was told
+	epoch   int32 // the newest leader epoch that it was told
 
 	Partition int32
 	Next      int64        // the offset of its next fetch
@@ -111,8 +111,8 @@ func (c *Consumer) fetch(at LeaderAndEpoch) error {
 	return nil
 }
 
-// filter does for a batch what clients do with read_committed. It removes the aborted transactions from the response
-// when they have ended.
+// filter does for a batch what clients do with read_committed. It fills Delivered. At an abort marker, it removes that transaction from
+// the response's list of aborted ones.
 func (c *Consumer) filter(b record.Batch, p *kmsg.FetchResponseTopicPartition) {
 	begun := func(t kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
 		return t.ProducerID == b.ProducerID() && t.FirstOffset <= b.LastOffset()

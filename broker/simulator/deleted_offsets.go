@@ -18,7 +18,8 @@ var deletedOffsets = []struct {
 	{"all", [MainPartitionCount]int64{-1, -1, -1}},
 }
 
-// DeleteOffsets commits and deletes offsets while there are no faults.
+// DeleteOffsets commits and deletes offsets, so that CheckDeletedOffsets can later see whether faults bring them back. Call it while
+// there are no faults. It returns false if a coordinator does not respond.
 func (c *Cluster) DeleteOffsets() bool {
 	ok := true
 	for _, d := range deletedOffsets {
@@ -37,7 +38,7 @@ func (c *Cluster) DeleteOffsets() bool {
 	all := kmsg.NewPtrDeleteGroupsRequest()
 	all.Groups = []string{"all"}
 	ok = ok && c.done("some", some) && c.done("some", commits("some", 2, 2)) && c.done("all", all)
-	time.Sleep(time.Second) // nobody waits until the followers have tombstones, as in Kafka
+	time.Sleep(time.Second) // as in Kafka, the response does not wait until the followers have the tombstones
 	return ok && c.CheckDeletedOffsets()
 }
 
@@ -74,6 +75,7 @@ func (c *Cluster) CheckDeletedOffsets() bool {
 	return true
 }
 
+// done is like asked, but ignores the content of the response.
 func (c *Cluster) done(group string, req kmsg.Request) bool {
 	return c.asked(group, req, func(kmsg.Response) {})
 }

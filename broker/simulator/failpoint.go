@@ -11,17 +11,16 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// Failpoint causes a fault between two durable steps: before the nth write to a log of the watched
-// partitions on any live broker. If syncs make steps durable, it counts syncs instead. It does
-// nothing before Arm, and causes only one fault.
+// Failpoint causes a fault before the nth step. A step is a write to a log of the watched partitions on any live broker, or a sync of
+// such a log if Arm gets syncs. It does nothing before Arm, and causes only one fault.
 type Failpoint struct {
 	mu      sync.Mutex
 	watched map[string]bool // directories of partitions
-	syncs   bool            // what is counted
+	syncs   bool            // the steps are syncs, not writes
 	fault   func()
-	left    int
+	left    int // the steps that remain before the fault
 	armed   bool
-	steps   []string      // that were let through
+	steps   []string      // the steps so far
 	Caused  chan struct{} // closed after the fault
 }
 
@@ -58,7 +57,7 @@ func (f *Failpoint) step(p *process, name string, sync bool) {
 	f.trigger()
 }
 
-// TriggerNow causes the fault now if there were fewer steps. It returns their number.
+// TriggerNow causes the fault now, unless it has happened. It returns the number of steps before the fault.
 func (f *Failpoint) TriggerNow() (steps int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

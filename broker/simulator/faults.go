@@ -21,7 +21,7 @@ type Fault struct {
 // RandomNode chooses a broker: the controller, the leader of a partition, or any.
 func (c *Cluster) RandomNode(rnd *rand.Rand) *Node {
 	partitions := c.Watched
-	kind, partition, anyNode := rnd.IntN(3), partitions[rnd.IntN(len(partitions))], rnd.IntN(len(c.Nodes))
+	kind, partition, anyNode := rnd.IntN(3), partitions[rnd.IntN(len(partitions))], rnd.IntN(len(c.Nodes)) // kind 0 is the controller, 1 a leader, 2 any
 	for _, n := range c.Nodes {
 		b := n.Broker()
 		if b == nil {

@@ -16,11 +16,11 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// consumerGroup is a consumer group with all responses that clients got about it. A leadership is the
-// leader epoch in which a broker coordinates the group. A response is compared with responses that
-// were received in the same or an earlier leadership, before the request was sent. A replaced
-// coordinator that cannot know this returns the state of its own leadership, like Kafka. It
-// acknowledges nothing that it accepts.
+// consumerGroup records what clients were told about a consumer group, and reports contradictions as violations. A client calls ask
+// before a request, and acknowledged, fetched, joined or synced after the response. A leadership is the leader epoch in which a broker
+// coordinates the group. A response is compared with responses that were received in the same or an earlier leadership, before the
+// request was sent. Later leaderships do not count: a coordinator that has not learnt of its successor still returns its own state, as
+// in Kafka.
 type consumerGroup struct {
 	cluster *Cluster
 	name    string
@@ -29,10 +29,10 @@ type consumerGroup struct {
 
 	mu          sync.Mutex
 	sent        [MainPartitionCount][]int64 // the offsets that were sent to be committed
-	acks        [MainPartitionCount][]ack
-	told        []knownGeneration
+	acks        [MainPartitionCount][]ack   // the commits that were acknowledged
+	told        []knownGeneration           // the generations that members were told, in order
 	generations map[int32]*syncedGeneration
-	responses   int
+	responses   int // how many came from a coordinator whose role did not change meanwhile
 }
 
 // ack is an acknowledged commit. Its serial is the number of commits that were sent for the
@@ -47,7 +47,7 @@ const noLeadership = -1
 // knownGeneration is a generation that a member got when it joined or synced.
 type knownGeneration struct {
 	leadership, generation int32
-	changes                int  // of the coordinator's role; it also changes with a restart
+	changes                int  // how often the coordinator's role had changed; a restart counts too
 	stored                 bool // a later coordinator has to know of it
 }
 
@@ -56,7 +56,7 @@ type syncedGeneration struct {
 	leadership int32
 	stored     bool
 	leader     string
-	owners     [MainPartitionCount]string
+	owners     [MainPartitionCount]string // the member that has each partition
 }
 
 func newConsumerGroup(c *Cluster, name string, members int) *consumerGroup {
@@ -70,7 +70,8 @@ func newConsumerGroup(c *Cluster, name string, members int) *consumerGroup {
 	return g
 }
 
-// question is the state when a request was sent to a broker.
+// question is the state when a request was sent to a broker: its role for the group's partition, and the lengths of the group's lists
+// acks and told.
 type question struct {
 	broker int32
 	role   role
@@ -89,8 +90,8 @@ func (g *consumerGroup) ask(broker int32) question {
 	return q
 }
 
-// responded returns the leadership in which a coordinator responded to a request, or noLeadership if it
-// changed meanwhile.
+// responded returns the leadership in which a coordinator responded to a request, or noLeadership if the broker's role has changed
+// meanwhile.
 func (g *consumerGroup) responded(q question, what string) int32 {
 	now := g.cluster.roles.of(q.broker, g.home)
 	if now.changes != q.role.changes {
@@ -112,7 +113,7 @@ func (g *consumerGroup) responded(q question, what string) int32 {
 // normalDelay is the maximum delay of a response without faults.
 const normalDelay = 100 * time.Millisecond
 
-// sends returns the serial of the next commit.
+// sends records a commit that is about to be sent, and returns its serial. The commit carries the serial as its metadata.
 func (g *consumerGroup) sends(partition int32, offset int64) int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -165,9 +166,8 @@ func (g *consumerGroup) compare(partition int32, offset int64, metadata string, 
 	}
 }
 
-// joined checks the generation that a member got. It never decreases while a coordinator runs. A later
-// leadership continues after the last one that was stored, and so does a coordinator that starts again. If
-// all brokers lose their power at once, that can be in the same epoch.
+// joined checks the generation that a member got. Generations never decrease while a coordinator runs. A new or restarted coordinator
+// continues after the last stored generation. If all brokers lose their power at once, a coordinator can restart in the same epoch.
 func (g *consumerGroup) joined(q question, generation int32) (leadership int32) {
 	leadership = g.responded(q, "join")
 	if leadership == noLeadership {
@@ -186,10 +186,9 @@ func (g *consumerGroup) joined(q question, generation int32) (leadership int32) 
 	return leadership
 }
 
-// synced checks the assignment of a member that has joined in a leadership. The generation has one
-// leader, and each partition belongs to one member. A generation in the log of a new coordinator
-// may be missing for the next one if no member was told that it is stored. Then the same number
-// comes again, as in Kafka. It returns whether every later coordinator must know the generation.
+// synced checks the assignment of a member that has joined in a leadership. The generation has one leader, and each partition belongs
+// to one member. A generation counts as stored only if a member has joined and synced in the same leadership. Otherwise a later
+// coordinator may use its number again, as in Kafka. synced returns whether every later coordinator must know the generation.
 func (g *consumerGroup) synced(q question, joined int32, generation int32, leader, member string, owned []int32) (stored bool) {
 	leadership := g.responded(q, "sync")
 	if leadership == noLeadership {
@@ -228,8 +227,7 @@ func (known *syncedGeneration) conflict(leader, member string, owned []int32) st
 	return ""
 }
 
-// stable reports whether all members have belonged to the same generation for some time, with all
-// partitions assigned.
+// stable reports whether all members are in the same generation, have had a heartbeat after since, and own all partitions.
 func (g *consumerGroup) stable(since time.Time) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -276,8 +274,8 @@ func (g *consumerGroup) checkFinal() bool {
 	return ok
 }
 
-// checkRising checks that each acknowledged commit has a higher offset than those sent before it.
-// Each new owner of a partition starts from the stable offset. The caller holds mu.
+// checkRising checks that each acknowledged commit has a higher offset than those sent before it. That holds because each new owner of
+// a partition starts from the committed offset. The caller holds mu.
 func (g *consumerGroup) checkRising(partition int32) {
 	offsets := g.sent[partition]
 	acks := slices.SortedFunc(slices.Values(g.acks[partition]), func(a, b ack) int { return a.serial - b.serial })
@@ -305,8 +303,8 @@ func (g *consumerGroup) observe(who uint64, stop <-chan struct{}) {
 	}
 }
 
-// begins asks a broker for committed offsets at the moment when it starts to coordinate the group
-// and has not loaded it. A client could not be this fast, because the disk is in memory.
+// begins asks a broker for committed offsets at the moment when it begins to coordinate the group and has not loaded it. A client could
+// not be this fast, because the disk is in memory.
 func (g *consumerGroup) begins(broker int32, c *group.Coordinator) {
 	q := g.ask(broker)
 	var all []protocol.TopicPartition
@@ -324,7 +322,7 @@ func (g *consumerGroup) begins(broker int32, c *group.Coordinator) {
 	}
 }
 
-// fetchedAll checks the stable offsets of a response.
+// fetchedAll checks the offsets of a response's partitions without an error.
 func (g *consumerGroup) fetchedAll(q question, resp *kmsg.OffsetFetchResponse) {
 	for _, p := range resp.Topics[0].Partitions {
 		if p.ErrorCode == 0 {

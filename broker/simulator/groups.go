@@ -44,8 +44,8 @@ func (gs *Groups) Start(stop <-chan struct{}) (silence func()) {
 	}
 }
 
-// watchCoordinator asks a broker about each group as soon as it coordinates that group. The coordinator has subscribed to
-// the roles earlier, so it gets each role before it is asked.
+// watchCoordinator asks a broker about each group as soon as it coordinates that group. The coordinator has subscribed to the replicas'
+// role events earlier, so it sees each event before this callback does.
 func (gs *Groups) watchCoordinator(p *process, parts Parts) {
 	parts.Replicas.Subscribe(func(e replica.RoleEvent) {
 		for _, g := range gs.all {

@@ -81,8 +81,8 @@ func (h *Host) AfterPowerLoss(t *testing.T, rng *rand.Rand) *Host {
 	return after
 }
 
-// ForgetGenerations lets the copy of a disk pass for its last state, although its broker has run on. Otherwise a start would find the
-// log directories set back.
+// ForgetGenerations removes the generation files from a copied disk. These hold a counter by which a starting broker would notice that
+// the copy is older than the disk that it last used.
 func ForgetGenerations(t testing.TB, disk *vfstest.Mem) {
 	t.Helper()
 	dirs, err := disk.ReadDir("/")

@@ -67,7 +67,8 @@ func warnIfTooSmall(logger *slog.Logger, maxBytes int64) {
 		"give it at least 128 MiB, and set no GOMEMLIMIT below 96 MiB", "heap limit", sizing.Bytes.Format(maxBytes))
 }
 
-// warnIfAboveMemory warns if the environment has raised or removed the limit, so that the budgets follow a heap that cannot exist.
+// warnIfAboveMemory warns if the environment has raised or removed the limit, so that the budgets are sized for a heap that cannot
+// exist. The budgets are the broker's memory limits for requests, caches and the like.
 func warnIfAboveMemory(logger *slog.Logger, maxBytes int64, memory memlimit.Provider) {
 	heapBytes := sizing.Of(maxBytes, sysmon.Processors()).HeapBytes
 	available, err := memory()

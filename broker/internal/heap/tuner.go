@@ -14,6 +14,7 @@ import (
 // broker that allocates slowly does not use the additional room.
 const burstTime = 2 * time.Second
 
+// settings are the values of GOGC (percent) and of the memory limit.
 type settings struct {
 	percent int
 	limit   int64

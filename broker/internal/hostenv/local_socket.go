@@ -11,9 +11,7 @@ import (
 	"syscall"
 )
 
-// maxSocketPath is the length of a Unix socket's path that every system accepts. For a longer path, shortPath returns a
-// temporary alias, /proc/self/fd/N/NAME, where N is an open descriptor of the directory. It also returns a function, done,
-// which closes that descriptor.
+// maxSocketPath is the length of a Unix socket's path that every system accepts. A longer path needs an alias (see shortPath).
 const maxSocketPath = 100
 
 // listenLocal opens a socket at a path, which only this user and root can connect to. It replaces a socket that a killed

@@ -72,6 +72,7 @@ func (i *Identity) ask(ctx context.Context, other cluster.Broker, listener strin
 		return roundTrip(req)
 	}
 	const resource = "" // in place of a broker id; the broker that receives the request answers it
+	// A Gracchus broker describes the client in a report: a special entry in its response to DescribeConfigs.
 	byResource := report.Ask[accessstatus.Client](ctx, send, kmsg.ConfigResourceTypeBroker, accessstatus.ClientName, resource)
 	got := byResource[resource]
 	return got.Report, got.Err

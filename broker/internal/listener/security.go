@@ -10,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/tlsconf"
 )
 
+// security is what a listener needs for TLS and SASL.
 type security struct {
 	tls       *tlsconf.Endpoint
 	sasl      *authn.Listener

@@ -1,4 +1,5 @@
-// Package logincheck finds the brokers at which this one cannot authenticate as a broker.
+// Package logincheck finds the brokers at which this one cannot authenticate as a broker. An attempt is one trial login at a listener
+// of another broker.
 //
 // It opens connections of its own. The connections of replication and of the controller would hide failures: they exist
 // only while they have work, they outlive a change of credentials, and they show a refused certificate or a missing
@@ -58,7 +59,7 @@ type target struct {
 	key
 	epoch       int64
 	endpoint    cluster.Endpoint
-	knowsProbes bool
+	knowsProbes bool // the broker responds to probes (see attempt)
 }
 
 // New returns a checker that has not started.
@@ -129,7 +130,7 @@ func (c *Checker) round(ctx context.Context, m *zkmeta.Membership) {
 }
 
 // forgetStopped forgets the brokers without a ZooKeeper session. It keeps a broker that has only lost its registration. The other
-// brokers remove that if they cannot reach the broker, and the failed login may be the reason.
+// brokers remove a registration if they cannot reach the broker, and the failed login may be the reason.
 func (c *Checker) forgetStopped(m *zkmeta.Membership) {
 	hasSession := map[int32]bool{}
 	for _, b := range m.Brokers {

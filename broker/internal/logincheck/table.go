@@ -78,7 +78,7 @@ func (table *loginTable) record(k key, result login) (before *diagnose.FailedLog
 	return before
 }
 
-// keepOnly forgets the listeners of all other brokers.
+// keepOnly forgets the listeners of the brokers that are not in the set.
 func (table *loginTable) keepOnly(brokers map[int32]bool) {
 	table.mu.Lock()
 	defer table.mu.Unlock()

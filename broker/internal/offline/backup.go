@@ -68,7 +68,7 @@ func Restore(
 	info = BackupInfo{Cluster: s.Cluster, Created: s.Created, Topics: s.Topics}
 	z := settings.Broker().ZooKeeper
 	othersCanConnect := !z.Embedded || z.EmbeddedListen != ""
-	wasProtected := s.Owner != ""
+	wasProtected := s.Owner != "" // ZooKeeper's ACLs gave the saved znodes to one user
 	if wasProtected && !z.SetACL && othersCanConnect {
 		return info, fmt.Errorf("in the backup only %s may change the znodes, "+
 			"and with zookeeper.set.acl=false everybody could read passwords and change ACLs: set zookeeper.set.acl=true", s.Owner)

@@ -59,7 +59,7 @@ func ExamineZooKeeper(ctx context.Context, settings *config.Settings, logger *sl
 	}
 	defer func() { err = errors.Join(err, client.Stop(context.WithoutCancel(ctx))) }()
 	began := time.Now()
-	const currentSession = 0
+	const currentSession = 0 // in place of a session id
 	ids, err := client.Do1(ctx, currentSession, session.Children(root+zkmeta.BrokerIDsPath, nil))
 	s.Latency = time.Since(began)
 	if errors.Is(err, session.ErrNoNode) {

@@ -23,9 +23,9 @@ func Limit() int {
 
 // Budget divides limit descriptors. maxFiles is gracchus.log.max.open.files, or 0 if that is not set.
 //
-// Log files and the connections of the listeners share all but a reserve. The reserve is for the descriptors that are not
-// counted: the files of rolls and checkpoints, ZooKeeper, connections to other brokers and to tiered storage, and the HTTP
-// port. Overflow connections get a separate share too. The inter-broker listener accepts them beyond the connection limits,
+// Log files and the connections of the listeners share all but a reserve. The reserve is for the descriptors that are not counted: the
+// files of rolls and checkpoints, ZooKeeper, connections to other brokers and to tiered storage, and the HTTP port. Overflow
+// connections get a separate share too. These are the connections that the inter-broker listener accepts beyond the connection limits,
 // so that clients cannot lock out other brokers.
 func Budget(limit, maxFiles int, m sizing.Host) commitlog.FileBudget {
 	reserve := sizing.ReservedFiles(limit)

@@ -9,7 +9,9 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// FailoverOf returns the broken network links of this broker, and the latest evictions of the cluster, for a diagnosis.
+// FailoverOf returns the broken network links of this broker, and the latest evictions of the cluster, for a diagnosis. A broker stores
+// a vote in ZooKeeper against a broker that it cannot reach. With enough votes, the others evict that broker: they delete its
+// registration.
 func FailoverOf(s failover.Status) diagnose.Failover {
 	f := diagnose.Failover{Links: linksOf(s.Unreachable)}
 	m := s.Membership

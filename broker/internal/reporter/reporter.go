@@ -1,4 +1,5 @@
-// Package reporter writes this broker's reports about itself, for the console and "gracchus doctor".
+// Package reporter writes this broker's reports about itself, for the console and "gracchus doctor". A queue is a share group. Skips
+// are records that retention deleted before a group had read them.
 package reporter
 
 import (

@@ -20,8 +20,8 @@ func RestoredWaits(view *cluster.Snapshot) (waits Waits) {
 				Topic:     t.Name,
 				Partition: p.ID,
 				Leader:    p.Leader,
-				Doubt:     diagnose.RestoredDoubt,
-				For:       absent,
+				Doubt:     diagnose.RestoredDoubt, // the reason for the wait
+				For:       absent,                 // the brokers that the partition waits for
 			})
 		}
 	}

@@ -19,7 +19,7 @@ type Budget struct {
 	Metric string
 
 	What     string // such as "memory for transactional ids"; doctor says "It limits WHAT to 48 MiB"
-	Follows  string // how the value depends on the host, such as "1/16 of the heap", or "nothing" and a reason; for a buffer, from a small heap on
+	Follows  string // how the value depends on a host with at least 1 GiB, such as "1/16 of the heap", or "nothing" and a reason
 	Unit     Unit
 	Value    func(Host) int64
 	Setting  string // the setting that overrides the value; empty if there is none
@@ -42,7 +42,8 @@ type Budget struct {
 }
 
 const (
-	// burstDuration is for work that comes all at once, at a start or a fail-over.
+	// burstDuration is for work that comes all at once, at a start or a fail-over. It is a value for HarmlessFor, as is
+	// catchUpDuration.
 	burstDuration = 2 * time.Minute
 	// catchUpDuration is for work that catches up afterwards, and for which no request waits.
 	catchUpDuration = 8 * time.Minute

@@ -1,9 +1,11 @@
 // Package sizing derives a broker's limits of memory, concurrency and speed from the memory and the cores of its host. The
 // broker passes the results to its parts when it builds them.
 //
-// Each file has methods of [Host] that compute budgets, and a table of [Budget] that describes them for the manual and for
-// "gracchus doctor". steps.go has the rules by which budgets grow. Packages internal/sys/budget, share, relay and mirror define
-// the words of their subjects.
+// Such a limit is a budget. Each file has methods of [Host] that compute budgets, and a table of [Budget] that describes them for the
+// manual and for "gracchus doctor". In a table, Follows says how the value depends on the host, Waits that work waits at the limit
+// instead of being refused, and HarmlessFor how long doctor tolerates a full budget. steps.go has the rules by which budgets grow:
+// h.buffer(smallest, usual) is usual from a heap of 768 MiB on, and shrinks to smallest in a smaller heap. h.workSteps(n) is a factor
+// that grows by 1 for each n cores and 768 MiB of heap. A queue is a share group, with workers as members and jobs as records.
 package sizing
 
 import "math"
@@ -14,7 +16,7 @@ const defaultHeapBytes = 1 << 30
 // Host has the resources that a broker may use.
 type Host struct {
 	HeapBytes int64 // the limit of the heap
-	Cores     int   // those that the budgets follow
+	Cores     int   // the cores that the budgets count, at most MaxCores
 }
 
 // Of returns a host with this limit of the heap and this many cores. Without a limit, it assumes 1 GiB.

@@ -16,8 +16,9 @@ func (h Host) ShareBytes() int64 { return h.HeapBytes / 16 }
 // ShareSessions is the number of share sessions. It is Kafka's default of 2,000 for each 768 MiB of heap, and at least that default.
 func (h Host) ShareSessions() int { return 2000 * h.heapSteps() }
 
-// ShareClaims limits the claims on this broker. A broker also stores claims for workers that have no session with it, so this limit is
-// higher than ShareSessions.
+// ShareClaims limits the claims on this broker. Another broker claims a worker of a queue to give it one job alone, and this broker
+// then gives that worker no jobs. A broker also stores claims for workers that have no session with it, so this limit is higher than
+// ShareSessions.
 func (h Host) ShareClaims() int { return 5 * h.ShareSessions() }
 
 // ShareStateBytes is the memory of the share coordinator.

@@ -6,9 +6,9 @@ const smallHeapBytes = 768 << 20
 // SmallestHeapBytes is the heap limit on a host with 128 MiB of memory, which is the least that a broker needs.
 const SmallestHeapBytes = 96 << 20
 
-// buffer returns the size of a budget that traffic alone can fill, however few partitions and groups there are. From a small heap
-// on, that is usual. A smaller heap has no room for a peak in several such budgets, so there they must all fit into it together.
-// Each then has the size smallest in the smallest heap, and grows in proportion to the heap, up to usual.
+// buffer returns the size of a budget that traffic alone can fill, however few partitions and groups there are. From a small heap on,
+// it returns the parameter usual. A smaller heap has no room for a peak in several such budgets, so there they must all fit into it
+// together. The size is then smallest at SmallestHeapBytes, and grows in proportion to the heap, up to usual.
 func (h Host) buffer(smallest, usual int64) int64 {
 	if h.HeapBytes >= smallHeapBytes {
 		return usual

@@ -21,7 +21,7 @@ func (b *Broker) CheckRoles(ctx context.Context) error {
 	view := b.View.Snapshot()
 	var changes []replica.RoleChange
 	var updates []cluster.TopicUpdate
-	indexes := map[string]int{}
+	indexes := map[string]int{} // the index of each topic in updates
 	for _, e := range entries {
 		known, inView := view.Partition(e.TopicPartition)
 		if !inView { // the state in ZooKeeper has no list of replicas, so the role cannot be built without the view
@@ -29,8 +29,9 @@ func (b *Broker) CheckRoles(ctx context.Context) error {
 		}
 		topic, _ := view.Topic(e.Topic)
 		change := roleOf(e, topic.ID, known.Replicas)
+		// A departure in the state records that this broker had left, and so has no records of later leader epochs.
 		if _, hasDeparted := e.State.DepartureOf(b.ID); hasDeparted {
-			change.Leader = cluster.NoLeader // elections rely on it that this broker fetches nothing until it has registered again
+			change.Leader = cluster.NoLeader // elections assume that it fetches nothing until it has registered again
 		}
 		changes = append(changes, change)
 		update := protocol.TopicEntry(&updates, indexes, e.Topic, func() cluster.TopicUpdate {

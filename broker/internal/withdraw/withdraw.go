@@ -1,5 +1,6 @@
-// Package withdraw disconnects a broker from its clients, and later brings it back without a restart. That happens when the
-// broker is cut off from the cluster, or has lost its registration in ZooKeeper. Package cluster/failover decides when.
+// Package withdraw disconnects a broker from its clients, and later brings it back without a restart. That happens when the broker is
+// cut off from the cluster, or has lost its registration in ZooKeeper. Package cluster/failover decides when. The view is the broker's
+// metadata cache. Its roles say which partitions it leads and follows.
 package withdraw
 
 import (
@@ -44,8 +45,8 @@ func (b *Broker) Listen(ctx context.Context) error { return b.Listeners.Resume(c
 // Open serves clients.
 func (b *Broker) Open() { b.Server.Open() }
 
-// SetMember records whether the broker is a member of the fail-over group. A member does not register by itself in a new
-// ZooKeeper session, because package failover decides when it does.
+// SetMember records whether the broker is a member of the fail-over group, whose brokers watch each other. A member does not register
+// by itself in a new ZooKeeper session, because package failover decides when it does.
 func (b *Broker) SetMember(member bool) { b.Registration.SetAutomatic(!member) }
 
 // Register registers the broker again, and returns its new broker epoch. It also removes from the view the topics that were

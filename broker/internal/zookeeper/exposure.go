@@ -105,7 +105,7 @@ func canWrite(ctx context.Context, cfg session.Config) bool {
 		return false
 	}
 	defer func() { _ = client.Stop(ctx) }() // if this fails, the session expires by itself
-	const currentSession = 0
+	const currentSession = 0                // in place of a session id
 	for _, r := range client.Do(ctx, currentSession, reads...) {
 		for _, a := range r.ACL {
 			allowsMoreThanRead := a.Perms&^zkproto.PermRead != 0

@@ -13,20 +13,23 @@ import (
 )
 
 const (
-	// generationInterval is how often a busy log directory gets a new generation. After a crash, a newer copy of it passes unnoticed.
+	// generationInterval is how often a busy log directory gets a new generation. After a crash, a copy of the directory from within
+	// the last interval passes unnoticed.
 	generationInterval = time.Minute
 	// maxGenerationWait limits the wait for the disks, and then that for ZooKeeper. Neither may hold up a stop.
 	maxGenerationWait = time.Second
 )
 
-// Generations stores the generations of the log directories in ZooKeeper: after the registration, each minute, and at the stop.
+// Generations stores the generations of the log directories in ZooKeeper: after the registration, each minute, and at the stop. A
+// generation is a counter in a log directory. If ZooKeeper has a higher one at the start, the directory was replaced by an older copy,
+// such as a disk snapshot, and may lack records.
 type Generations struct {
 	zk     *zkmeta.Brokers
 	id     int32
 	dirs   *storage.Generations
 	logger *slog.Logger
 
-	stored  map[string]int64
+	stored  map[string]int64 // what ZooKeeper has
 	running async.Group
 }
 
@@ -59,6 +62,7 @@ func (g *Generations) Stop(ctx context.Context) error {
 	return nil
 }
 
+// advance raises the generations on the disks, and then stores them in ZooKeeper. With skipsIdle, idle directories keep theirs.
 func (g *Generations) advance(ctx context.Context, skipsIdle bool) {
 	diskCtx, cancel := context.WithTimeout(ctx, maxGenerationWait)
 	defer cancel()
