@@ -22,8 +22,8 @@ type syncResponse struct {
 
 func (a syncResponse) run(*Coordinator, *groupEntry) { a.respond(a.result) }
 
-// commitResponse responds to an offset commit. It needs no result field, because the step has stored each offset's error in the
-// Commit. A step converts its *Commit to a *commitResponse, which saves the allocation of a separate action.
+// commitResponse responds to an offset commit. It needs no result field, because the step has stored each offset's error in the Commit.
+// A step converts its *Commit to a *commitResponse, which saves the allocation of a separate action.
 type commitResponse Commit
 
 func (c *Commit) asResponse() *commitResponse { return (*commitResponse)(c) }

@@ -47,6 +47,7 @@ func (c *classicMembership) leave(now time.Time, l *LeavingMember, fx *effects) 
 		c.removeMember(now, m, m.cause(reasonRemovedByAdmin, l.Reason), fx)
 		return nil
 	}
+	// A pending id was handed out to a client that has not joined with it yet (KIP-394), so there is no member to remove.
 	if wasPending := c.members.removePending(l.MemberID); wasPending {
 		return nil
 	}

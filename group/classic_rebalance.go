@@ -56,6 +56,7 @@ func (c *classicMembership) prepareRebalance(now time.Time, why cause, fx *effec
 func (c *classicMembership) maybeCompleteJoin(now time.Time, fx *effects) {
 	// completeJoin may set a new deadline instead of ending the phase, so check again after it.
 	for c.state == PreparingRebalance {
+		// members.pending has the member ids that were handed out, but with which no client has joined yet.
 		allJoined := c.members.awaitingJoin == len(c.members.list) && len(c.members.pending) == 0
 		endsEarly := allJoined && !c.joinPhase.initial
 		if !endsEarly && now.Before(c.joinPhase.deadline) {

@@ -7,7 +7,7 @@ import (
 
 // consumerMembership is the membership of the consumer protocol (KIP-848).
 type consumerMembership struct {
-	reconciler[partitionID, *consumerMember]
+	reconciler[partitionID, *consumerMember] // has the fields members, epoch, topicsHash, limits and journal
 
 	held          *heldPartitions            // the partitions that some member is assigned or has yet to give up
 	static        map[string]*consumerMember // by instance id

@@ -72,7 +72,7 @@ func (j *assignmentJob) finish(g *group, now time.Time, fx *effects) {
 		return
 	}
 	c.setTargets(now, j)
-	c.endJob(now, fx)
+	c.endJob(now, fx) // continues the heartbeat that has waited for the result
 	c.endStep(now, fx)
 }
 

@@ -40,7 +40,7 @@ func (c classicAdapter) askToRejoin(m *consumerMember, now time.Time) error {
 	return errRebalancing
 }
 
-// sync handles a SyncGroup request. It adds no records, and so needs no endStep.
+// sync handles a SyncGroup request. It adds no records to the journal, and so needs no endStep, which would write them.
 func (c classicAdapter) sync(now time.Time, r *SyncRequest, respond func(SyncResult), fx *effects) {
 	refuse := func(err error) { fx.Do(syncResponse{respond, SyncResult{Err: err}}) }
 	m, err := c.findClassic(r.MemberID, r.InstanceID, r.Generation)

@@ -9,7 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// This file converts a group that has members between the classic protocol and the consumer protocol.
+// This file converts a group from the classic protocol to the consumer protocol, and back, while it has members.
 
 // upgradeClassic returns a new consumer group with the members of a classic group. It does not change classic. The
 // generation becomes the epoch, and each member keeps its partitions. The error wraps kerr.GroupIDNotFound.

@@ -77,7 +77,7 @@ func (g *group) consumerHeartbeat(
 func (c *consumerMembership) heartbeat(
 	now time.Time, r *ConsumerHeartbeatRequest, free freeMemory, respond func(ConsumerHeartbeatResult), fx *effects,
 ) (ConsumerHeartbeatResult, bool) {
-	m, profile, err := c.admit(r, free, fx)
+	m, profile, err := c.admit(r, free, fx) // only checks; m is nil for a new member
 	if err != nil {
 		return ConsumerHeartbeatResult{Err: err}, true
 	}

@@ -7,7 +7,7 @@ import (
 
 // consumerMember is a member of a consumer group.
 type consumerMember struct {
-	assignee[partitionID]
+	assignee[partitionID] // its id, session, target and progress
 	memberProfile
 	subscription *sharedSubscription // the profile's topic names and pattern, shared by all members with the same ones
 

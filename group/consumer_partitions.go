@@ -25,6 +25,7 @@ func (p partitionID) compare(q partitionID) int {
 	return cmp.Or(bytes.Compare(p.topic[:], q.topic[:]), cmp.Compare(p.index, q.index))
 }
 
+// number and withNumber let the generic code for items read and replace the partition number.
 func (p partitionID) number() int32                  { return p.index }
 func (p partitionID) withNumber(n int32) partitionID { return partitionID{p.topic, n} }
 

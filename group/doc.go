@@ -9,21 +9,27 @@
 //     one (classic*.go), the consumer protocol (consumer*.go), that of share groups (share*.go), or
 //     that of streams groups (streams*.go).
 //
-// A group also stores its offsets and settings as a mirror has last seen them in the source (cop*.go). These "copied offsets"
-// lie beside its "local" ones. A group that has nothing else is "hidden" from clients.
+// A group also stores its offsets and settings as a mirror has last seen them in the source (cop*.go). These "copied offsets" lie
+// beside its "local" ones, and keep those from expiring until the mirror "releases" them. During a "drill", the rehearsal of a
+// fail-over to this cluster, they stay, so that the local offsets can be restored afterwards. A group that has nothing else is "hidden"
+// from clients.
 //
-// The group asks its membership whether a client may commit, and whether a topic is subscribed.
-// Each request or timer is one step of the state machine. A step returns writes to the log (write.go), and actions such as
-// responses (action.go). [Coordinator] runs the groups on the runtime of package coordinator, and loader.go builds them from
-// __consumer_offsets (record*.go).
+// The group asks its membership whether a client may commit, and whether a topic is subscribed. Each request or timer is one step of
+// the state machine. A step returns writes to the log (write.go), and actions such as responses (action.go). [Coordinator] runs the
+// groups on the runtime of package coordinator, and loader.go builds them from __consumer_offsets (record*.go). The "version" of a
+// record's key says which kind of record it is.
 //
-// The membership of a classic group is stored in one record. The other kinds have records for each member, which a journal writes
-// in order (journal.go). Work that is too long for a step runs in a goroutine (background.go). Consumer groups and streams groups
-// move their members towards the target assignment by the same rules (reconciler*.go).
+// The membership of a classic group is stored in one record. The other kinds have records for each member, which a journal queues and
+// writes in order (journal.go). A response waits until the records up to its "position" in the journal are durable. Work that is too
+// long for a step runs in a goroutine (background.go). Consumer groups and streams groups move their members towards the target
+// assignment by the same rules (reconciler*.go). In that generic code, T is the type of an item, M that of a member, and common()
+// returns the fields that all members have.
 //
 // # Words
 //
-// Packages mirror and share define the words of mirrors and queues, and package coordinator defines steps, entries and labels.
+// A step runs under the group's lock, from Begin to End of the group's entry. It does no I/O, and collects its effects in fx, which End
+// carries out. "The log" is the group's partition of __consumer_offsets. A group is "dead" once it is deleted or has moved to another
+// broker. A label is a string by which the runtime finds groups, such as the name of a topic.
 //
 //   - A classic group uses JoinGroup and SyncGroup, and one of its members computes the assignments.
 //   - In a consumer group (KIP-848), the coordinator computes them. Such a group can still have classic members.
@@ -34,6 +40,8 @@
 //   - A member's profile is what it has said about itself. Its target is the assignment that it should reach. Its progress is its
 //     epoch, its present items, and those that it has yet to revoke.
 //   - A pattern is a regular expression to which members subscribe. To resolve it is to find the topics that match.
-//   - A state is what the share coordinator stores for one partition of a share group.
+//   - A queue is a share group. A "job queue" is one that uses Gracchus's settings for work queues, and has an assignor of its own. A
+//     state is what the share coordinator stores for one partition of a share group: its progress there. The group "lists" the
+//     partitions that may have a state, in one of its records.
 //   - A job is a piece of the coordinator's work, such as a run of an assignor or a change of states. It is no record of a queue.
 package group

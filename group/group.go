@@ -14,7 +14,7 @@ type group struct {
 	limits *Limits
 
 	offsets    offsets
-	committers Committers // since the last call of TakeProgress
+	committers Committers // who has committed since the last call of TakeProgress
 	copies     copies     // the copied offsets and settings
 	membership membership // never nil
 	dead       bool       // the group was deleted, or moved to another coordinator
@@ -71,7 +71,7 @@ func (g *group) status() status {
 // Loaded is the first step after the group was read from the log.
 func (g *group) Loaded(now time.Time, fx *effects) {
 	g.offsets.topicRevision++           // tells the coordinator that the group's topics may have changed
-	g.offsets.committed.resetProgress() // the commits in the log are no progress
+	g.offsets.committed.resetProgress() // TakeProgress must not report the loaded commits as new
 	if len(g.leftovers) > 0 {
 		fx.Write(&tombstones{groupID: g.id, membershipKeys: g.leftovers, timeMS: now.UnixMilli()})
 		g.leftovers = nil
@@ -97,7 +97,7 @@ func (g *group) Written(now time.Time, w coordinator.Write, base int64, err erro
 	default: // a write of the membership
 		if !g.dead {
 			g.membership.written(now, w, err, fx)
-			g.maybeDowngrade(now, fx) // a downgrade waits until the membership's records are written
+			g.maybeDowngrade(now, fx) // the conversion to a classic group waits until the membership's records are written
 		}
 	}
 }

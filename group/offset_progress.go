@@ -6,7 +6,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
-// Progress says how the offsets of a group have moved since the last call of TakeProgress. None of it is stored.
+// Progress says how the offsets of a group have moved since the last call of TakeProgress. Package lag uses it to watch the groups.
+// None of it is stored.
 type Progress struct {
 	Group      string
 	Committers Committers
@@ -16,7 +17,7 @@ type Progress struct {
 // OffsetProgress is the progress of a group in one partition.
 type OffsetProgress struct {
 	protocol.TopicPartition
-	// Previous is the offset at the last call. For a newer offset, it is the one that was loaded or first committed.
+	// Previous is the offset at the last call. If the offset did not exist then, it is the one that was loaded or first committed.
 	Previous, Offset int64
 	CommitMS         int64
 }
@@ -35,14 +36,14 @@ func (c Committers) With(other Committers) Committers {
 }
 
 func (c *Commit) committer() Committers {
-	if c.Producer != nil { // the consumer behind the producer has another client id
+	if c.Producer != nil { // the consumer behind the producer has a client id that is not known here, so it may be any client
 		return Committers{Clients: replicastatus.AllClients, HasConsumer: true}
 	}
 	return Committers{Clients: replicastatus.ClientSetOf(c.ClientID), HasConsumer: c.Generation >= 0}
 }
 
-// TakeProgress returns the progress of all groups with committed offsets, in no order. A call begins the next period, so
-// TakeProgress can have only one user.
+// TakeProgress returns the progress of all groups with committed offsets, in no order. A call resets the progress and so begins the
+// next period. Therefore TakeProgress can have only one user.
 func (c *Coordinator) TakeProgress() (all []Progress) {
 	var work yield.Work
 	for e := range c.groups.Entries() {
@@ -51,7 +52,7 @@ func (c *Coordinator) TakeProgress() (all []Progress) {
 		if len(p.Offsets) > 0 {
 			all = append(all, p)
 		}
-		work.Yield()
+		work.Yield() // lets other goroutines run during a long loop
 	}
 	return all
 }

@@ -33,7 +33,7 @@ type offsetEntry struct {
 	partition   int32
 	leaderEpoch int32
 	offset      int64
-	previous    int64 // see OffsetProgress.Previous
+	previous    int64 // the offset at the last call of TakeProgress; see OffsetProgress.Previous
 	commitMS    int64
 	batchOffset int64 // where the commit is in __consumer_offsets; of two commits, the one with the higher batchOffset wins
 }

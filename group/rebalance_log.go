@@ -9,7 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 )
 
-// This file writes the broker's log lines about rebalances. A step does not log, but returns these actions.
+// This file writes the broker's log lines about rebalances. A step does not log, but returns these actions. In their methods, e.Key is
+// the id of the group.
 
 // The reasons for a rebalance, and for the removal of a member.
 const (

@@ -2,8 +2,8 @@ package group
 
 // This file holds the records of a consumer group or streams group while they are loaded from __consumer_offsets.
 
-// storedReconciler is a reconciler as it is in the log. Compaction may leave its records in any order. The profiles
-// of the members have the type P.
+// storedReconciler is what both kinds of group have in the log. Compaction may leave its records in any order. The profiles of the
+// members have the type P.
 type storedReconciler[T assignable[T], P any] struct {
 	records     recordSet
 	targetEpoch int32
@@ -46,7 +46,7 @@ func (s *storedReconciler[T, P]) storeMember(key recordKey, m storedAssignee[T, 
 	s.members[string(key.member)] = m
 }
 
-// targetAndProgress builds a member's assignee from its records.
+// targetAndProgress builds a member's assignee, the part that the reconciler uses, from its records.
 func (m *storedAssignee[T, P]) targetAndProgress(id string) assignee[T] {
 	a := newAssignee[T](id)
 	a.target = m.target

@@ -4,7 +4,8 @@ import (
 	"iter"
 )
 
-// This file compares what a client reports, its member epoch and its items, with the coordinator's own state of the member.
+// This file compares what a client reports, its member epoch and its items, with the coordinator's own state of the member (an
+// assignee).
 
 // memberReport is what a request says about a member's progress.
 type memberReport[T assignable[T]] struct {

@@ -4,8 +4,9 @@ import (
 	"slices"
 )
 
-// A member of a consumer group or streams group moves towards its target assignment in steps, as in KIP-848. This file decides the
-// next step, and changes nothing.
+// A member of a consumer group or streams group moves towards its target assignment in stages, as in KIP-848. This file decides the
+// next one, and changes nothing. A member is in the state mustRevoke while it has items to give up, awaitsRelease while others still
+// hold items of its target, and otherwise reconciled.
 
 // nextProgress returns the next state of a member that has completed all earlier revocations. The
 // member must first revoke the items that are not in its target. Only then does it get the target

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// This file moves a member of a consumer group or streams group towards its target assignment.
+// This file moves a member of a consumer group or streams group towards its target assignment. A memberReport is what a heartbeat says:
+// the epoch that the client knows, and the items that it owns.
 //
 // The response to a member's heartbeat normally waits until that member's records are durable.
 

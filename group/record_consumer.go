@@ -121,7 +121,7 @@ func readConsumerProgress(f *wire.Reader) (p memberProgress[partitionID]) {
 	p.assigned = readAssignment(f, defaultEpoch)
 	p.revoking = readAssignment(f, defaultEpoch)
 	f.Tags(nil)
-	p.settleState()
+	p.settleState() // corrects a state that does not agree with the partitions
 	return p
 }
 

@@ -72,6 +72,7 @@ func describeTasks(tasks taskSet) fields {
 	for role := range byRole {
 		byRole[role] = map[string][]int32{}
 	}
+	// Each chunk has the tasks of one role and subtopology.
 	for first, partitions := range tasks.numbersByChunk() {
 		byRole[first.role][first.subtopology] = partitions
 	}

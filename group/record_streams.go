@@ -199,6 +199,6 @@ func readStreamsProgress(f *wire.Reader) (p memberProgress[task]) {
 	p.assigned = readTasks(f, defaultEpoch)
 	p.revoking = readTasks(f, defaultEpoch)
 	f.Tags(nil)
-	p.settleState()
+	p.settleState() // corrects a state that does not agree with the tasks
 	return p
 }

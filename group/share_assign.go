@@ -43,7 +43,7 @@ func (s *shareMembership) assign(now time.Time, view *cluster.Snapshot, fx *effe
 	}
 	for i, target := range targets {
 		if m := members[i]; !equalShareTopics(m.target, target) {
-			s.change(m, func() { m.target = target })
+			s.change(m, func() { m.target = target }) // also updates the count of the group's memory
 			s.journal.add(memberKey(keyShareTarget, s.groupID, m.id), encodeShareTarget(target))
 		}
 	}

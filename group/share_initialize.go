@@ -33,8 +33,8 @@ func (s *shareMembership) initialize(now time.Time, subscriptions []shareSubscri
 	s.startInitialization(now, subscriptions, free, fx)
 }
 
-// noteStateLeaders makes the next job initialize all partitions if a share coordinator has changed. After an unclean election it may
-// lack states, and their partitions would deliver nothing for as long as the group has members.
+// noteStateLeaders makes the next job initialize all partitions if a partition of __share_group_state has a new leader. After an
+// unclean election that leader may lack states, and their partitions would deliver nothing for as long as the group has members.
 func (s *shareMembership) noteStateLeaders(view *cluster.Snapshot) {
 	t, exists := view.Topic(protocol.ShareGroupStateTopic)
 	if !exists {
@@ -67,7 +67,7 @@ func (s *shareMembership) startInitialization(now time.Time, subscriptions []sha
 			recordGrowth := shareTopicRecordBytes(t.Name, len(unlisted))
 			memoryGrowth := memorySize(recordGrowth + shareStateBytes)
 			if recordGrowth > recordBudget || !memoryBudget.admitGrowth(memoryGrowth, fx) {
-				fx.Do(shareFailed{errShareTooLarge})
+				fx.Do(shareFailed{errShareTooLarge}) // logs the error
 				s.retryLater(now)
 				continue
 			}

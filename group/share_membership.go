@@ -148,9 +148,10 @@ func (s *shareMembership) remove(m *shareMember, reason string, fx *effects) {
 
 // leftMembers has the ids of the members that most recently left the group of their own accord. It is not stored in the log.
 //
-// The list is only kept for a group with session locks. There, a member whose session times out loses its locks on records. But a
-// member that leaves may still be working on its records: a client leaves when its work exceeds max.poll.interval.ms. Such a
-// member keeps its locks. The leaders of the group's partitions ask for the list to tell these two cases apart.
+// The list is only kept for a group with "session locks", in which a member keeps its records for as long as its session lasts. A
+// member whose session times out loses these locks. But a member that leaves may still be working on its records: a client leaves when
+// its work exceeds max.poll.interval.ms. Such a member keeps its locks. The leaders of the group's partitions ask for the list to tell
+// these two cases apart.
 type leftMembers []string
 
 // add appends a member, and drops the oldest ones beyond limit.

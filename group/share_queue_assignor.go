@@ -11,8 +11,8 @@ const (
 	minQueueSharing = 3
 )
 
-// assignJobQueue returns the target of each member, by the member's index. previous has the previous targets in the same order.
-// offers is sorted by topic id.
+// assignJobQueue returns the target of each member, by the member's index. previous has the previous targets in the same order. An
+// offer is a topic with its partitions and the indexes of its subscribers. offers is sorted by topic id.
 //
 // Each member gets all partitions of its topics, so that no partition depends on a single member.
 // If that would exceed maxQueueAssignments, limited is true and the partitions are spread instead.

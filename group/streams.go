@@ -21,7 +21,7 @@ const (
 // streamsMembership is the membership of a streams group (KIP-1071). Its members run one topology, and are assigned
 // its tasks.
 type streamsMembership struct {
-	reconciler[task, *streamsMember]
+	reconciler[task, *streamsMember] // has the fields members, journal, epoch, topicsHash, limits and groupID
 
 	held     *heldTasks       // for each task, the members that have it or have yet to give it up
 	topology *checkedTopology // nil only before the first join

@@ -21,8 +21,8 @@ type admission struct {
 func (a *admission) isFromMember() bool    { return a.member != nil }
 func (a *admission) joinsEmptyGroup() bool { return a.layout != nil }
 
-// admit checks a heartbeat that is not a leave. It writes no record, but may refresh the layout, which is only in memory. Even with
-// an error, a.member is set if the sender was identified as a member.
+// admit checks a heartbeat that is not a leave. r.checked is its validated topology, or nil if it has none. admit writes no record, but
+// may refresh the layout, which is only in memory. Even with an error, a.member is set if the sender was identified as a member.
 func (s *streamsMembership) admit(r *StreamsHeartbeatRequest, free freeMemory, fx *effects) (a admission, err error) {
 	a.member, err = s.findSender(r)
 	if err != nil {

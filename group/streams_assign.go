@@ -85,8 +85,8 @@ func (j *streamsJob) compute(context.Context, *Coordinator) {
 	j.endpoints = j.encodeEndpoints(input.Members)
 }
 
-// input returns the group as the assignor sees it, with the present targets. It has no tasks to assign unless the layout is
-// ready.
+// input returns the group as the assignor sees it, with the present targets. It has no tasks to assign unless the layout is ready,
+// which means that the topics allow the tasks to run.
 func (j *streamsJob) input() *assignor.Application {
 	subtopologies := j.topology.Subtopologies
 	a := &assignor.Application{
@@ -163,6 +163,6 @@ func (j *streamsJob) finish(g *group, now time.Time, fx *effects) {
 		return
 	}
 	s.setTargets(now, j)
-	s.endJob(now, fx)
+	s.endJob(now, fx) // continues the heartbeat that has waited for the targets
 	s.endStep(now, fx)
 }

@@ -133,7 +133,7 @@ func (s *streamsMembership) heartbeat(
 		s.adoptTopology(now, r.checked, a.layout, fx)
 	}
 	// A new epoch is needed if the member has changed, or if the group's settings or topics have. The log names only one reason.
-	groupChange := s.adoptSettingsAndTopics()
+	groupChange := s.adoptSettingsAndTopics() // "" if they need no new epoch
 	if epochCause.reason == "" {
 		epochCause.reason = groupChange
 	}
@@ -142,7 +142,7 @@ func (s *streamsMembership) heartbeat(
 		m.awaitedPosition = s.journal.end() // the response waits until the new epoch is durable
 	}
 	s.noteShutdown(m, r, fx)
-	startedJob := s.updateTargets(now, free, fx)
+	startedJob := s.updateTargets(now, free, fx) // runs the assignor if it is due; for a large group, in the background
 	if startedJob {
 		s.restartSession(m, now)
 		s.advanceAfterJob(m, r, respond)

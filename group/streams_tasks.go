@@ -48,6 +48,7 @@ func (t task) compare(u task) int {
 	return cmp.Compare(t.partition, u.partition)
 }
 
+// number and withNumber let the generic code for items read and replace the partition.
 func (t task) number() int32           { return t.partition }
 func (t task) withNumber(n int32) task { return task{taskID{t.subtopology, n}, t.role} }
 

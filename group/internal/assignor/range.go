@@ -10,7 +10,7 @@ func Range(g *Group) [][]Partition {
 	// Members, topics and subscriptions are represented by their indexes in g. Members that subscribe to the same topics share
 	// one subscription. members[s] has the members with subscription s, and subscriptions[t] the subscriptions with topic t.
 	members, subscriptions := g.subscribers()
-	table := newOwners(g.Topics)
+	table := newOwners(g.Topics) // table[t][p] becomes the member that gets partition p of topic t
 	var subscribers []int32
 	for t, row := range table {
 		if t == 0 || !slices.Equal(subscriptions[t], subscriptions[t-1]) { // otherwise the previous topic's list still holds
