@@ -12,10 +12,13 @@
 //     a half message. If the decision is late, the broker asks for it with a check, a record in the check topic.
 //   - A record is ready when it waits for neither a time nor a decision. It is pending until it is forwarded.
 //   - A held topic forwards nothing until an operator has confirmed its settings after a restore (hold.go).
+//   - The view is this broker's metadata of the cluster.
 //
 // # Workers
 //
-// A [Relay] runs one worker for each relay partition that this broker leads. The partition's state
-// machine (package machine) makes all decisions, and only the worker's goroutine touches it. This
-// package gives the state machine its clock, its log and its connections.
+// A [Relay] runs one worker for each relay partition that this broker leads. The partition's state machine (package machine) makes all
+// decisions, and only the worker's goroutine touches it. This package gives the state machine its clock, its log and its connections.
+// The state machine works in steps. A step reads new records, stores the changes of the state as control records in the partition's own
+// log, and returns effects, such as batches to send. A run lasts from the load of that state until an error or the end of the
+// leadership.
 package relay

@@ -9,9 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
 )
 
-// The state machine does no network I/O. Each of its steps returns "effects": for example batches to send, or a new log start
-// offset.
-//
 // This file carries out each effect in a goroutine of its own. Only the goroutine of the partition's worker may use the state
 // machine, so an effect returns an applyFunc, which that goroutine calls to pass the result on.
 
@@ -35,7 +32,7 @@ func (r *runner) startEffects(ctx context.Context, e *machine.Effects) {
 		r.askingForID = true
 		r.background(ctx, func() applyFunc { return r.getProducerID(ctx) })
 	}
-	if start := e.Trim; start > 0 {
+	if start := e.Trim; start > 0 { // the new log start offset
 		r.background(ctx, func() applyFunc { return r.trim(ctx, start) })
 	}
 }

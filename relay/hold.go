@@ -26,7 +26,7 @@ func (w *worker) awaitRelease(ctx context.Context) error {
 	if !w.held() {
 		return nil
 	}
-	w.gauge.stop(errHeld)
+	w.gauge.stop(errHeld) // reports now show the partition as paused
 	w.logger.Warn("the relay partition is paused; it accepts records, and passes none on", "err", errHeld)
 	for {
 		if err := async.Wait(ctx, w.changed); err != nil {

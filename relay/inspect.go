@@ -17,7 +17,9 @@ import (
 	"github.com/gracchus-mq/gracchus/replica/produce"
 )
 
-// This file carries out the effects with which a relay partition recovers from a loss, in its own log or in a target.
+// After a power failure, the relay's own log or a target may lack its last records. The state machine then asks for an inspection of
+// the target, and gets a finding: which forwarded records the target has. This file makes the inspections, and reports the records that
+// are lost for good.
 
 const (
 	// maxTargetReads is how many targets a broker reads at a time. Each read holds a response in memory.
@@ -25,7 +27,7 @@ const (
 	recordLossBackoff = time.Second
 )
 
-// leadershipOf returns the leadership of a target in the view.
+// leadershipOf returns the topic id and the leader epoch that a target has in the view.
 func (r *Relay) leadershipOf(target protocol.TopicPartition) (l machine.Leadership, ok bool) {
 	t, ok := r.cfg.View.Snapshot().Topic(target.Topic)
 	if !ok {
@@ -55,9 +57,9 @@ func (r *runner) inspect(ctx context.Context, in machine.Inspection) applyFunc {
 	}
 }
 
-// inspect fills a finding.
+// inspect fills a finding. It sets f.Impossible if no inspection can succeed, and returns an error if a later one may.
 func (r *Relay) inspect(ctx context.Context, f *machine.Finding) error {
-	if !f.IsKnown {
+	if !f.IsKnown { // the view lacks the target, so only find out whether it exists
 		ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 		defer cancel()
 		result := r.sender.probe(ctx, f.Target)
@@ -85,7 +87,9 @@ func (r *Relay) inspect(ctx context.Context, f *machine.Finding) error {
 	return reader.ReadFrom(ctx, from, f.Read)
 }
 
-// findStart sets f.EpochEnd, and returns the offset from which the target must be read, or math.MaxInt64.
+// findStart returns the offset from which the target must be read, or math.MaxInt64 if no read is needed. The last acknowledged write
+// ended at f.End, in the leader epoch f.Epoch. findStart sets f.EpochEnd to where that epoch ends now. If f.SinceMS is set, the records
+// since that time must be read too.
 func findStart(ctx context.Context, reader produce.Reader, f *machine.Finding) (from int64, err error) {
 	from = math.MaxInt64
 	if f.End > 0 {
@@ -93,7 +97,7 @@ func findStart(ctx context.Context, reader produce.Reader, f *machine.Finding) (
 		switch {
 		case err != nil:
 			return 0, err
-		case f.EpochEnd < 0: // the receipts are from another history, so they say nothing about this log
+		case f.EpochEnd < 0: // the target does not know the epoch, so the stored offsets say nothing about its log
 			f.Impossible = true
 			return from, nil
 		case f.EpochEnd < f.End:

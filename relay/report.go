@@ -21,6 +21,7 @@ import (
 // with counts, but without the lists.
 const listsTimeout = time.Second
 
+// report is the status of one relay partition, with its worker.
 type report struct {
 	tp     protocol.TopicPartition
 	w      *worker

@@ -56,7 +56,7 @@ func (r *runner) loop(ctx context.Context) error {
 	if err := r.w.awaitRelease(ctx); err != nil {
 		return err
 	}
-	r.w.markLog()
+	r.w.markLog() // so that a later restore recognizes the log as a relay's
 	if err := r.load(ctx); err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func (r *runner) noticeViewChange() {
 	}
 }
 
-// keepMS returns how long finished records stay for targets that lose their forwarded records.
+// keepMS returns how long an original stays in the log after it is forwarded, in case the target loses it.
 func (r *runner) keepMS() int64 {
 	log, err := r.w.leadership.Log()
 	if err != nil {

@@ -34,9 +34,9 @@ type worker struct {
 	changed chan struct{} // signals that the log or the settings have changed
 	// requests brings status queries to the worker's goroutine, which answers on the channel that it receives.
 	requests chan chan<- relaystatus.Partition
-	gauge    gauge
+	gauge    gauge                          // publishes the counts of the current run to other goroutines
 	settings atomic.Pointer[parsedSettings] // the cache of settingsOf
-	skipped  []machine.SkippedError         // the skipped offsets that runs have needed; only the worker's goroutine uses it
+	skipped  []machine.SkippedError         // damaged offsets that an operator has skipped; only the worker's goroutine uses it
 }
 
 // parsedSettings are the relay settings of one configuration of the topic.
@@ -108,6 +108,7 @@ func (w *worker) serve() {
 		if leadershipErr != nil || w.ctx.Err() != nil {
 			return
 		}
+		// The run has needed records that an operator has skipped. The next run loads the state without them.
 		if skipped, is := errors.AsType[machine.SkippedError](err); is && !slices.Contains(w.skipped, skipped) {
 			w.skipped = append(w.skipped, skipped)
 			continue

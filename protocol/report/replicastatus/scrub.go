@@ -19,7 +19,7 @@ type Directory struct {
 	Off    bool   `json:"off,omitempty"`    // the scrubber is switched off
 	// Checked is when the scrubber last ended a pass that has checked all logs. It is zero before the first one.
 	Checked time.Time `json:"checked,omitzero"`
-	Overdue bool      `json:"overdue,omitempty"` // that pass is too long ago
+	Overdue bool      `json:"overdue,omitempty"` // the next such pass is late
 	// Pass is the running pass, or else the last one. Its Began is zero if there was none.
 	Pass      Scrub `json:"pass,omitzero"`
 	Incidents int   `json:"incidents,omitempty"` // within IncidentMemory

@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// JobsPrefix begins the name of the report on a queue's jobs. A [JobsQuery] follows, and the value is a [Jobs].
+// JobsPrefix begins the name of the report on a queue's jobs, which are its unfinished records. A [JobsQuery] follows, and the value is
+// a [Jobs].
 const JobsPrefix = "gracchus.share.jobs."
 
 const (

@@ -20,16 +20,17 @@ import (
 //
 // It also writes checkpoints at other times, so that a new leader has little to replay.
 type cleaner struct {
-	log              Log
-	limits           Limits
-	state            *state.State
-	journal          *journal
-	payloads         *payloads
-	keepMS           func() int64 // Config.KeepMS
+	log      Log
+	limits   Limits
+	state    *state.State
+	journal  *journal
+	payloads *payloads
+	keepMS   func() int64 // Config.KeepMS
+	// awaitsInspection reports whether a target may still turn out to have lost records, whose originals must then stay.
 	awaitsInspection func(logStart, nowMS int64) bool
 
 	phase                cleanerPhase
-	newStartOffset       int64
+	newStartOffset       int64     // the planned log start offset
 	pass                 *movePass // the current scan for payloads to move, or nil
 	awaitedHighWatermark int64     // in awaitingCommit, the end of the writes that must be committed
 
@@ -99,6 +100,7 @@ func (c *cleaner) requestTrim(offsets Offsets, nowMS int64, e *Effects) {
 	if c.phase != awaitingCommit || offsets.Committed < c.awaitedHighWatermark {
 		return
 	}
+	// Choose the highest start of a zone (roughly a segment) that spares the originals from heldFrom on.
 	start := int64(0)
 	for _, zone := range c.state.Usage.Zones()[1:] {
 		if zone.Base > min(c.newStartOffset, heldFrom) {

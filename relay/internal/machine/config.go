@@ -16,7 +16,7 @@ type Config struct {
 	// Leadership returns the present leadership of a target. ok is false if this broker does not know the partition. The caller
 	// must call TargetsChanged if a result may have changed.
 	Leadership func(target protocol.TopicPartition) (l Leadership, ok bool)
-	// Skipped has the errors of this kind with which earlier machines have failed.
+	// Skipped has the damaged offsets that an operator has skipped, as far as earlier machines have failed on them.
 	Skipped []SkippedError
 	// KeepMS returns how long an original stays in the log after it is forwarded, in case the target loses it.
 	KeepMS func() int64

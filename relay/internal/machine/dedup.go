@@ -7,8 +7,8 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// dedup drops duplicates. dedup drops a ready record if another record with the same "id", the header relay.dedup.id, became ready
-// within the topic's deduplication window.
+// dedup drops a ready record if another record with the same "id", the header relay.dedup.id, became ready within the topic's
+// deduplication window.
 //
 // Only a ready record uses up its id. A record that is aborted, rolled back, cancelled or expired
 // does not. The times come from the log and not from the clock, so a leader that lags behind drops

@@ -28,8 +28,8 @@ type dispatcher struct {
 	repairer     *repairer // acts on the findings of inspections
 
 	leadership     func(protocol.TopicPartition) (Leadership, bool)
-	targetsChanged bool // the leaderships must be compared with those of the lanes
-	loadedMS       int64
+	targetsChanged bool            // the leaderships must be compared with those of the lanes
+	loadedMS       int64           // when this leader loaded the state
 	written        []state.Written // scratch space for a receipt
 
 	producerID int64

@@ -10,10 +10,11 @@ import (
 
 // The relay and its targets can each lose the end of their logs. This file decides when a lane must inspect its target before it sends:
 //
-//   - The target has receipts, and a leadership that the lane has not inspected. It may have lost records.
-//   - The relay's own log has a gap (state.Doubt). The target may have forwarded records of which the state knows nothing.
+//   - The target has receipts, and a leadership (topic id and leader epoch) that the lane has not inspected. It may have lost records.
+//   - The relay's own log has a gap (state.Doubt). The target may hold forwarded records of which the state knows nothing. An
+//     inspection that looks for those is a "search".
 //
-// repair.go acts on the findings.
+// The receipts of one target form its "chain". repair.go acts on the findings.
 
 const (
 	// clockMarginMS allows for the clock of a target that sets the timestamps itself, and for that of an earlier leader.
@@ -24,11 +25,11 @@ const (
 
 // inspectionState is the part of a lane that concerns inspections.
 type inspectionState struct {
-	leadership Leadership // in which the target had the forwarded records of all its receipts; valid if isCurrent
-	isCurrent  bool
-	isSearched bool     // it was searched for the forwarded records of lost steps
-	dueSinceMS int64    // since when an inspection is due, or 0
-	finding    *Finding // waits for the next Step
+	leadership Leadership // in this one, the target was found to have all that its receipts list
+	isCurrent  bool       // that leadership still holds, so the target has lost nothing
+	isSearched bool       // it was searched for the forwarded records of lost steps
+	dueSinceMS int64      // since when an inspection is due, or 0
+	finding    *Finding   // waits for the next Step
 	// recordedLoss is the last Loss that the caller has recorded.
 	recordedLoss Loss
 }
@@ -143,8 +144,8 @@ func (d *dispatcher) inspectFirst(l *lane, nowMS int64, e *Effects) (maySend boo
 	return false, nil
 }
 
-// isReadyToSearch reports whether the lane's queue has the records that the lost steps have forwarded without a further
-// decision.
+// isReadyToSearch reports whether the records that lost steps may have forwarded are in the lane's queue again, so that a search can
+// take them out.
 func (d *dispatcher) isReadyToSearch(l *lane, nowMS int64) bool {
 	unassigned := protocol.TopicPartition{Topic: l.target.Topic, Partition: state.Unassigned}
 	awaitsRecords := l.target != unassigned && d.state.Queues.Get(unassigned) != nil && d.router.partitions(l.target.Topic) > 0

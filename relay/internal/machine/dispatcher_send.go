@@ -18,7 +18,8 @@ const staleMS = 1000
 // release sends the batches that may go now. The relay notes each batch in its own log first, so that any later leader can repeat it.
 // The lane waits in d.committing until the high watermark of that log has passed the note.
 func (d *dispatcher) release(highWatermark, nowMS int64, e *Effects) {
-	// A batch must not overtake records that its target has lost. Lanes can share a batch, so all of them begin again then.
+	// If a target must be inspected, its batch must wait, or it could overtake records that the target has lost. Lanes can share a
+	// batch, so the batches of all waiting lanes are then built again.
 	mustInspect := slices.ContainsFunc(d.committing, func(l *lane) bool { return !l.inspection.isCurrent })
 	leaves := func(l *lane) bool { return mustInspect || l.awaitedHighWatermark <= highWatermark }
 	for _, l := range d.committing {

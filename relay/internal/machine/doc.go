@@ -1,6 +1,9 @@
 // Package machine is the state machine that decides what the leader of one relay partition does next.
 //
-// Package relay defines the words of relay topics, and package state those of the stored state, such as payload and location.
+// The leader forwards each record, the original, to the topics that its routes select, the targets. A timer is a record that first
+// waits for its due time. A half message waits for a decision: a later record that commits it, rolls it back or cancels it. If none
+// comes, the leader asks for one with a check, a record in the check topic. A record is ready when it no longer waits. The failed topic
+// collects what cannot be forwarded. The state has only the location of each record: the offset of its bytes, the payload, in the log.
 //
 // A Machine has no goroutine, clock or network. Its caller passes in the time, carries out the
 // returned effects, and reports their results. The Machine reads and appends to the partition's log
@@ -13,6 +16,10 @@
 //   - A lane has the state of this leader's attempts to send one queue. The queue is blocked while they fail.
 //   - A failed record is one that is queued for the failed topic, or written to it.
 //   - A receipt says where a target has the records of one batch.
+//   - A step is lost if it was in a gap of the relay's own log. The state then has a doubt, until each target is searched for what
+//     such steps have forwarded.
+//   - An inspection finds out which forwarded records a target has. Its result is a finding, and a repair makes the state agree with
+//     it.
 //   - A step batch, or step, is a control batch in the log with the latest changes of the state. A Step is a call of [Machine.Step].
 //   - A checkpoint has the whole state. It is in the log too, and a new leader begins with it.
 //   - A pending record here is a half message or a timer. Counts.Pending and Pressure.Pending also cover the queued records.

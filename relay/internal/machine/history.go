@@ -11,7 +11,7 @@ import (
 type history struct {
 	scan  scanner
 	batch record.Batch  // the last one that was read, or nil
-	moves *indexedBatch // its index, once sourceOf has needed it
+	moves *indexedBatch // the index of that batch if it has moved records; sourceOf builds it
 }
 
 // batchAt returns the batch that has an offset. It is valid until the next call.
@@ -41,7 +41,8 @@ func (h *history) batchAt(offset int64) (record.Batch, error) {
 	return b, nil
 }
 
-// receipt returns the forwarded records on a receipt, and the link to the previous one.
+// receipt returns the forwarded records on the receipt to which link refers, and the link to the previous one. The receipts of one
+// target form a chain.
 func (h *history) receipt(chain *state.Chain, link state.Link) (written []state.Written, previous state.Link, err error) {
 	b, err := h.batchAt(link.Step)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// Leadership identifies a time in which a target partition can lose no acknowledged record.
+// Leadership identifies one leader's term, in which a target partition can lose no acknowledged record.
 type Leadership struct {
 	TopicID protocol.TopicID
 	Epoch   int32
@@ -26,11 +26,11 @@ type Inspection struct {
 	// Leadership is the one that must answer. If IsKnown is false, the caller only finds out whether the target exists.
 	Leadership Leadership
 	IsKnown    bool
-	Epoch      int32
-	End        int64
-	SinceMS    int64
+	Epoch      int32 // the leader epoch of the target's newest receipt
+	End        int64 // the offset after the records of that receipt, or 0
+	SinceMS    int64 // from this time on, lost steps may have forwarded records; or 0
 
-	sourcePrefix []byte
+	sourcePrefix []byte // begins the header relay.source of this relay partition's records
 }
 
 // Finding is the result of an Inspection.

@@ -95,7 +95,7 @@ type incoming struct {
 
 // readRecords applies the records of a batch from the position on.
 func (in *intake) readRecords(batch *indexedBatch, nowMS int64) error {
-	in.dedup.readMS = batch.appendMS
+	in.dedup.readMS = batch.appendMS // tells dedup up to which append time the log is read
 	for in.state.Position < batch.end {
 		if err := in.parseNext(batch); err != nil {
 			return err

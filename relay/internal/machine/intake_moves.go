@@ -8,7 +8,8 @@ import (
 )
 
 // The relay's state has only the offset of a pending record. To read the record when it is due means to decompress its whole batch. So
-// this file moves pending records out of large batches: it appends them to the log again, in small ones.
+// this file moves pending records out of large batches: it appends them to the log again, in small ones. A record's source offset, at
+// which the producer appended it, stays the same and identifies it.
 
 // plannedMove is a record of a large batch that became pending in this Step.
 type plannedMove struct {

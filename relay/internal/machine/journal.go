@@ -20,8 +20,9 @@ const (
 
 // journal appends the relay's control batches to the log.
 //
-// A step is one batch, so a new leader replays all of it or nothing. Callers must not save in the middle of a change, or a new
-// leader could see half of it. For example, handling a record and queueing it for all its targets is one change.
+// The "read position" (state.Position) is the next offset of that log that the leader will read. A step is one batch, so a new leader
+// replays all of it or nothing. Callers must not save in the middle of a change, or a new leader could see half of it. For example,
+// handling a record and queueing it for all its targets is one change.
 type journal struct {
 	log    Log
 	state  *state.State
@@ -64,7 +65,8 @@ func (j *journal) saveAtOnce(nowMS int64) error {
 	if j.state.Unsaved() <= min(stepsInOne*j.limits.ChangeBytes, j.log.MaxBatchBytes()/2) {
 		return j.save(nowMS)
 	}
-	// A checkpoint counts only when it is complete. No step may come before that, so the operations are dropped.
+	// The change is too large for one step, so write a checkpoint, which takes effect only when it is complete. Drop the unsaved
+	// operations, or they would be saved as a step first.
 	j.state.Queues.ForgetNames()
 	j.state.TakeOperations()
 	j.state.Receipts.TakeOperations()

@@ -10,7 +10,7 @@ import (
 //
 //  1. the head, which is all of the state but the following;
 //  2. the ids by which duplicate records are recognised (state.Window);
-//  3. the records that the relay holds back.
+//  3. the pending records.
 
 // checkpointProgress says how far a checkpoint is written.
 type checkpointProgress struct {
@@ -96,7 +96,7 @@ func (j *journal) checkpointNextIDs(nowMS int64) error {
 	return err
 }
 
-// checkpointNextRecords writes some held records. After the last ones, it completes the checkpoint.
+// checkpointNextRecords writes some pending records. After the last ones, it completes the checkpoint.
 func (j *journal) checkpointNextRecords(nowMS int64) error {
 	w := &j.writing
 	part, next, done := j.state.CheckpointRecords(nil, w.nextRecord, j.limits.ChangeBytes)

@@ -15,7 +15,8 @@ const (
 // canMove reports whether a payload of this size fits into a control batch.
 func (j *journal) canMove(size int32) bool { return int(size)+moveOverhead <= j.log.MaxBatchBytes() }
 
-// appendAgain appends the messages, which are held records, to the log again. The callback gets the index and the new offset of each.
+// appendAgain appends the messages, which are producers' records, to the log again. The callback gets the index and the new offset of
+// each.
 func (j *journal) appendAgain(messages []message, nowMS int64, moved func(i int, location int64)) error {
 	for first := 0; first < len(messages); {
 		count, bytes := fitting(messages[first:], min(maxMoveAppendBytes, j.log.MaxBatchBytes()))

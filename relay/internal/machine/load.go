@@ -12,7 +12,8 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// Each step batch and each part of a checkpoint names the offset of the last complete checkpoint.
+// Each step batch and each part of a checkpoint names the offset of the last complete checkpoint. Offsets are "skipped" if an operator
+// has given up their damaged batches (skipped.go). The replay ends at the first skipped batch.
 
 // loaded is the state that a new leader finds in its log.
 type loaded struct {
@@ -105,7 +106,8 @@ func (l *loaded) endOfLostSteps() int64 {
 	return 0
 }
 
-// doubtLostSteps begins a doubt if steps after the last one are lost, and these can have forwarded the remaining records.
+// doubtLostSteps begins a doubt if steps after the last one are lost, and may have forwarded records. The doubt notes the earliest time
+// at which they can have done so.
 func (l *loaded) doubtLostSteps(ctx context.Context, scan *scanner) error {
 	if l.endOfLostSteps() <= l.lastStep {
 		return nil

@@ -13,8 +13,8 @@ import (
 type scanner struct {
 	log  Log
 	buf  []byte
-	gaps []span // those that each has come across
-	// hasSkipped means that each has come across skipped offsets.
+	gaps []span // the gaps that the method each has come across
+	// hasSkipped means that it has come across damaged batches that an operator has skipped.
 	hasSkipped bool
 }
 

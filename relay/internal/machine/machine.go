@@ -16,8 +16,8 @@ type Machine struct {
 	settings   func() (*relayconfig.Settings, error)
 	pressure   func(growth int64) Pressure
 	state      *state.State
-	journal    *journal
-	payloads   *payloads
+	journal    *journal  // appends steps and checkpoints to the log
+	payloads   *payloads // reads records from the log
 	router     *router
 	dedup      *dedup
 	intake     *intake

@@ -46,7 +46,8 @@ func (d *dispatcher) redirect(l *lane, q *state.Queue, nowMS int64) (done bool, 
 		case changesTopic:
 			d.router.push(topic, &m, rec)
 		default:
-			// c only changes its partition. Bypass router.push, which would put c back into the placeholder queue while that exists.
+			// The record only changes its partition. Bypass router.push, which would put it back into the placeholder queue while that
+			// exists.
 			target := d.router.choose(topic, d.router.partitions(topic), &m)
 			d.state.Queues.Push(target, rec)
 		}

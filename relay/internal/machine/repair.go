@@ -24,7 +24,7 @@ type repairer struct {
 
 // repair is the plan for one target.
 type repair struct {
-	newest  state.Link      // the newest receipt that is beyond suspicion
+	newest  state.Link      // the newest receipt whose records the target certainly has
 	present []state.Written // the records that the target has, and that need a new receipt
 	resent  []state.Written // the records that it has lost
 	queued  []state.Queued  // the queued records that it lacks
@@ -95,8 +95,9 @@ func (r *repairer) plan(l *lane, f *Finding, nowMS int64) (*repair, error) {
 // errRefusalToCome asks for a later inspection.
 var errRefusalToCome = errors.New("it has failed copies of records that still wait for their targets")
 
-// checkRefusals fails with errRefusalToCome if a lost step has written a failed record, and the target at fault has not refused
-// the record again yet. Only then is the failed record queued, so that it can be taken out.
+// checkRefusals is for the search of the failed topic. A lost step may have written a record there that some target had refused. The
+// record is now queued for that target again, and reaches the failed topic's queue only after another refusal. Until then the repair
+// could not take it out of that queue, so checkRefusals fails with errRefusalToCome.
 func (r *repairer) checkRefusals(f *Finding) error {
 	if f.SinceMS == 0 {
 		return nil
@@ -129,8 +130,9 @@ func (r *repairer) checkRefusals(f *Finding) error {
 	return nil
 }
 
-// planReceipts finds the records that lie beyond the end of their leader epoch. They are not certainly lost: if this broker has
-// learned of a new epoch late, their receipts name the previous one.
+// planReceipts walks back through the target's receipts (its chain), and finds the records that lie beyond the end of their leader
+// epoch in the target. They are not certainly lost: if this broker has learned of a new epoch late, their receipts name the previous
+// one.
 func (r *repairer) planReceipts(p *repair, chain *state.Chain, f *Finding) error {
 	start, err := r.cleaner.safeStart()
 	if err != nil {
@@ -221,6 +223,7 @@ func (r *repairer) lookUp(p *repair, f *Finding, w state.Written) (isPresent boo
 	return isPresent, nil
 }
 
+// carryOut writes new receipts for the records that the target has, and changes the queue as planned.
 func (r *repairer) carryOut(l *lane, f *Finding, p *repair, nowMS int64) (err error) {
 	receipts := &r.state.Receipts
 	chain := receipts.Get(l.target)

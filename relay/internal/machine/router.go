@@ -122,7 +122,7 @@ func (r *router) topicFor(rec state.Queued, queuedFor string) string {
 	return r.settings.FailedTopic
 }
 
-// push chooses a partition of the topic, and puts c into its queue.
+// push chooses a partition of the topic, and puts rec into its queue.
 func (r *router) push(topic string, m *message, rec state.Queued) {
 	target := r.choose(topic, r.usablePartitionCount(topic), m)
 	r.queues.Push(target, rec)
@@ -137,9 +137,9 @@ func (r *router) usablePartitionCount(topic string) int32 {
 	return r.partitions(topic)
 }
 
-// choose returns the partition for a record. With a key, it is the one that Java's producer would choose. Without a key it
-// follows from the offset, so that a leader finds the forwarded records of lost steps. If partitions is 0, the result is
-// state.Unassigned.
+// choose returns the partition for a record. With a key, it is the one that Java's producer would choose. Without a key it follows from
+// the offset, so that a leader who repeats a lost step chooses the same partition, and finds the forwarded record there. If partitions
+// is 0, the result is state.Unassigned.
 func (r *router) choose(topic string, partitions int32, m *message) protocol.TopicPartition {
 	target := protocol.TopicPartition{Topic: topic, Partition: state.Unassigned}
 	switch n := uint32(partitions); {

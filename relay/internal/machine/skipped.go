@@ -9,9 +9,8 @@ import (
 // An operator can skip damaged batches that no replica has. Empty batches then take their place in the middle of the log, and nothing
 // says what they were:
 //
-//   - They may have had changes of the state, on which all later changes build. So a replay ends there, as if the rest of the log
-//     were a gap. The machine reads the later records again, and searches the targets for the forwarded records that they already
-//     have.
+//   - They may have had changes of the state, on which all later changes build. So a replay ends there, as if all later steps were
+//     lost. The machine reads the later records again, and searches the targets for those that were already forwarded.
 //   - They may have had payloads. A load does not read those, so a Step finds out, and fails with a SkippedError. The next load drops
 //     what needs these payloads.
 

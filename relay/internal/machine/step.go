@@ -79,7 +79,7 @@ func (m *Machine) refreshSettings() error {
 func (m *Machine) queueReadyRecords(offsets Offsets, nowMS int64, e *Effects) error {
 	const noCacheGrowth = 0 // this Step has read nothing yet
 	exceeded := m.pressure(noCacheGrowth)
-	// After a gap nothing is forwarded before all records are read, so that pause would never end.
+	// After lost steps, nothing is forwarded until the intake has caught up. A pause would then never end.
 	if exceeded.Pending && m.state.Queues.RecordCount() >= manyQueued && !m.dispatcher.isCatchingUp(nowMS) {
 		e.wakeAt(nowMS + clockCheckIntervalMS) // see then whether the pressure has ended
 		return nil

@@ -5,7 +5,7 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// Each held record has a timer:
+// Each pending record has a due time:
 //
 //   - A delayed record is passed on when it is due, unless its producer has cancelled it.
 //   - When a half message is due without a decision, the relay writes a check. After the last check the message expires, and goes to

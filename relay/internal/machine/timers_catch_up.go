@@ -14,11 +14,11 @@ type progress struct {
 	checks               int
 }
 
-// progressIn returns the progress by the offsets of the originals.
+// progressIn returns the progress of each original in a finding, by the offset at which its producer appended it.
 func progressIn(f *Finding) map[int64]progress {
 	bySource := map[int64]progress{}
 	for id := range f.offsets {
-		if f.SinceMS == 0 && id.Kind != state.Check { // without lost steps, only a check can be ahead of its record
+		if f.SinceMS == 0 && id.Kind != state.Check { // no steps are lost, so only a check can be missing in the state
 			continue
 		}
 		p := bySource[id.source]
@@ -35,8 +35,8 @@ func progressIn(f *Finding) map[int64]progress {
 	return bySource
 }
 
-// catchUpWith changes the pending records that a target shows to have been forwarded. It queues them for that target too, and the
-// caller takes them out.
+// catchUpWith changes the pending records that a target shows to have been forwarded. That also queues them for the target that has
+// them already. The repair then takes them out of that queue.
 func (t *timers) catchUpWith(f *Finding, nowMS int64) error {
 	bySource := progressIn(f)
 	if len(bySource) == 0 {

@@ -3,7 +3,8 @@ package state
 import "iter"
 
 // Each method of encoder writes one operation (operations.go). A checkpoint has three sections: the head, the deduplication ids
-// (Window.Checkpoint), and the pending records. A section is written in "parts" of limited size.
+// (Window.Checkpoint), and the pending records. The head has the latest decisions (History), the queues and the read position. A
+// section is written in "parts" of limited size.
 
 // CheckpointBytes estimates the size of a checkpoint.
 func (s *State) CheckpointBytes() int64 {

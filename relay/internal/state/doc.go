@@ -1,4 +1,6 @@
-// Package state holds what the leader of a relay partition knows. Package relay defines the words of relay topics. The state
+// Package state holds what the leader of a relay partition knows. That leader forwards each record to target topics, or else to the
+// failed topic. A timer is a record that first waits for its due time. A half message waits for a decision: a commit, a rollback or a
+// cancel. A check is a record that asks for a late decision. A record is pending while it waits, and ready afterwards. The state
 // consists of:
 //
 //   - the position up to which the log is read;
@@ -11,10 +13,9 @@
 // The state does not hold the records' bytes, called payloads. It refers to them by their offsets in the partition's log,
 // called locations.
 //
-// The package is pure: it has no goroutine, clock or I/O. Each method that changes the state also
-// encodes the change as an operation. The caller appends the operations to the partition's log, and
-// the next leader replays them. An operation states the result of a change, not its cause. A replay
-// therefore needs neither the records, nor the settings, nor the time.
+// The package is pure: it has no goroutine, clock or I/O. Each method that changes the state also encodes the change as an operation.
+// The caller appends the operations to the partition's log, in control batches called steps, and the next leader replays them. An
+// operation states the result of a change, not its cause. A replay therefore needs neither the records, nor the settings, nor the time.
 //
 // A checkpoint is a list of operations that builds the same state from nothing.
 package state

@@ -4,7 +4,8 @@ import (
 	"slices"
 )
 
-// This file fills an idIndex with many ids at once: after a load, and when a shard changes its size.
+// An idIndex is a sharded hash table that maps the id of a pending record to its slot. This file fills it with many ids at once: after
+// a load, and when a shard changes its size.
 
 // PrefetchGroup is the number of ids whose buckets are prefetched together. Among millions of ids,
 // nearly every access misses the processor's cache. Prefetching lets those misses overlap, whereas

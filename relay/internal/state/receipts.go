@@ -14,8 +14,8 @@ import (
 
 // Receipts is what the state knows about written records.
 type Receipts struct {
-	// Doubt is set from a gap in the relay's own log until all targets have been searched for the forwarded records of the lost
-	// steps.
+	// Doubt is set when the relay's own log has lost steps in a gap. It ends when all targets have been searched for the records that
+	// those steps have forwarded.
 	Doubt Doubt
 
 	ops        encoder // apart from the other operations, so that a broker without receipts can still replay those
@@ -23,7 +23,7 @@ type Receipts struct {
 	byNumber   map[int64]*Chain
 	nextNumber int64
 	unsaved    []*Chain // their newest receipts are in ops
-	holds      []hold   // both fields ascend
+	holds      []hold   // they keep the originals of recent receipts in the log; sorted by time and by location
 	keepMS     int64    // from the last call of HeldFrom
 	scratch    []byte   // for the records of a receipt
 }
@@ -69,7 +69,8 @@ type Doubt struct {
 // Exists reports whether there is a doubt.
 func (d Doubt) Exists() bool { return d.GapEnd > 0 }
 
-// hold is the lowest location on some receipts, the last of which is from atMS.
+// hold keeps the log from being deleted from location on, so that lost records can be forwarded again. location is the lowest one on
+// some receipts, the last of which is from atMS.
 type hold struct{ atMS, location int64 }
 
 // Receipts that are close in time share a hold, so that about maxHolds are enough however long the originals stay.

@@ -10,8 +10,10 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// The operations of Receipts are encoded like those of operations.go, but have numbers of their own. "Chain" is the number that
-// opAddChain has given to a target. A link is three fields: step, epoch and end.
+// A receipt lists the records of one written batch, with their offsets in the target. The receipts of a target form a chain, in which
+// each has a link to the previous one. A hold keeps the originals of recent receipts in the log (receipts.go). The operations of
+// Receipts are a type byte and varints, as in operations.go, but have numbers of their own. "Chain" is the number that opAddChain has
+// given to a target. A link is three fields: step, epoch and end.
 const (
 	opAddChain    = iota + 1 // chain, partition, length of the topic's name, bytes, 16 bytes of the topic's id
 	opRemoveChain            // chain

@@ -108,7 +108,7 @@ func (s *State) replayOne(kind byte, d *decoder) {
 	}
 }
 
-// entry reads the fields of a record that the relay holds back.
+// entry reads the fields of a pending record.
 func (d *decoder) entry() entry {
 	var e entry
 	e.source = d.offset()

@@ -5,8 +5,8 @@ import (
 	"iter"
 )
 
-// This file has the hash index that finds the number of an id in a Window. To save memory, the index stores no ids, only parts of
-// their hashes. A look-up therefore returns candidates, and the Window compares their ids.
+// A Window numbers its deduplication ids consecutively. This file has the hash index that finds the number of an id. To save memory,
+// the index stores no ids, only parts of their hashes. A look-up therefore returns candidates, and the Window compares their ids.
 
 const (
 	// numberMask selects the bits of an id's number that the index stores. A Window has fewer than 2³¹ ids, so these bits are enough

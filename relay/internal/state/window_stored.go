@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// This file stores the deduplication window (window.go) as operations in the partition's log, and rebuilds it from them.
+// This file stores the deduplication window (window.go) as operations in the partition's log, and rebuilds it from them. The window's
+// ids are numbered consecutively, from w.first up to, but not including, w.next. It keeps them in chunks of windowChunk entries.
 
 func (e *encoder) addDedupID(number int64, entry windowEntry) {
 	e.op(opAddDedupID, number, entry.timeMS)
