@@ -11,8 +11,8 @@
 //
 // A group also stores its offsets and settings as a mirror has last seen them in the source (cop*.go). These "copied offsets" lie
 // beside its "local" ones, and keep those from expiring until the mirror "releases" them. During a "drill", the rehearsal of a
-// fail-over to this cluster, they stay, so that the local offsets can be restored afterwards. A group that has nothing else is "hidden"
-// from clients.
+// fail-over to this cluster, they stay, so that the local offsets can be restored afterwards. A group that has only copied offsets and
+// settings is "hidden" from clients.
 //
 // The group asks its membership whether a client may commit, and whether a topic is subscribed. Each request or timer is one step of
 // the state machine. A step returns writes to the log (write.go), and actions such as responses (action.go). [Coordinator] runs the

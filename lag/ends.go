@@ -88,7 +88,7 @@ func (h endHistories) update(partitions []committedPartition, latest map[protoco
 			continue
 		}
 		e := h[p.TopicPartition]
-		e.add(end.at, end.value, p.oldest)
+		e.add(end.at, end.value, p.oldest) // p.oldest is the lowest offset that any group has committed
 		h[p.TopicPartition] = e
 		copies[i] = slices.Clone(e)
 	}

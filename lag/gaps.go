@@ -19,8 +19,8 @@ import (
 )
 
 // A lag leaves out the gaps of a partition (record.Gap). Most clients commit only after a record, so a group that has read everything
-// would otherwise seem far behind until the next record comes. A partition's leader is asked only if a lag is large, and again
-// in each new leader epoch.
+// would otherwise seem far behind until the next record comes. A partition's leader is asked for its gaps only if a lag is large, and
+// again in each new leader epoch.
 
 // gapsTimeout limits the wait for the leaders. A lag is too high until its leader has responded.
 const gapsTimeout = time.Second
@@ -161,7 +161,7 @@ func (r *Reporter) senderTo(broker int32) report.Send {
 	}
 }
 
-// mayHaveGap reports whether the offsets from committed to end are enough to ask for gaps.
+// mayHaveGap reports whether the offsets from committed to end are so many that it is worth asking for gaps.
 func mayHaveGap(committed, end int64) bool {
 	return end != Unknown && end-committed >= replicastatus.AskForGapsAt
 }

@@ -14,18 +14,19 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
-// Offsets alone do not show a skip. Between two checks, a group may move from 10 to 150 while the log start offset moves to 100.
-// It may have read the records in time, or have jumped over them. So a check asks the leader which consumers have fetched deleted
-// records (replicastatus.Miss).
+// This file finds out whether a consumer group has skipped records that were deleted. Offsets alone do not show that. Between two
+// checks, a group may move from 10 to 150 while the log start offset moves to 100. It may have read the records in time, or have jumped
+// over them. So a check asks the leader for its "misses": the fetches that have failed because their records were deleted.
 
 // watchedOffset is what one check hands to the next one about a group's offset in a partition.
 type watchedOffset struct {
-	deleted int64 // the offsets from the committed one to the log start offset
+	deleted int64 // how many offsets lie between the committed one and the log start offset
 	// isLasting says that two checks have found this offset below the log start offset. So no consumer is just about to commit
 	// records that it has fetched in time.
 	isLasting bool
 
-	// If the leader has not responded, the group's progress waits for the next check.
+	// If the leader has not responded, the next check judges the group's progress. It then needs the offset at which that progress
+	// began (previous), and who has committed since.
 	isUnchecked bool
 	previous    int64
 	committers  group.Committers
@@ -39,10 +40,11 @@ type groupCheck struct {
 	starts   map[protocol.TopicPartition]int64 // the log start offsets, or Unknown
 	// reports has the leaders' reports on the partitions in which a group is or was below the log start offset.
 	reports map[protocol.TopicPartition]replicastatus.LogStart
-	askedAt time.Time // for these reports
+	askedAt time.Time // when the reports were requested
 }
 
-// newGroupCheck takes the progress of the groups. It leaves out the groups that store how far dead letters were sent back.
+// newGroupCheck takes the progress of the groups. It leaves out the helper groups that only store how far a queue's dead letters were
+// sent back.
 func newGroupCheck(r *Reporter, watched map[groupPartition]watchedOffset) *groupCheck {
 	groups := slices.DeleteFunc(r.Groups.TakeProgress(), func(g group.Progress) bool {
 		return strings.HasPrefix(g.Group, sharestatus.ResendPrefix)
@@ -57,7 +59,8 @@ func newGroupCheck(r *Reporter, watched map[groupPartition]watchedOffset) *group
 	return &groupCheck{reporter: r, watched: watched, groups: groups}
 }
 
-// readLogStarts asks the leaders. It runs after the offsets are taken, so the reports have each miss that precedes one of the commits.
+// readLogStarts asks the leaders for the log start offsets, and for their reports where a group is or was below one. It runs after the
+// offsets are taken, so the reports have each miss that precedes one of the commits.
 func (c *groupCheck) readLogStarts(ctx context.Context) {
 	c.starts = map[protocol.TopicPartition]int64{}
 	lowest := map[protocol.TopicPartition]int64{}
@@ -128,13 +131,13 @@ func (c *groupCheck) judge(g group.Progress, o group.OffsetProgress) (w watchedO
 		return watchedOffset{deleted: old.deleted, isLasting: old.isLasting, isUnchecked: true, previous: o.Previous, committers: committers}, 0
 	}
 	skipped = c.missedRecords(o, committers.Clients, report.Misses)
-	// Some clients look up the log start offset before they fetch, and a new leader knows no earlier miss. An administrator's reset
-	// passes the deleted records too, but it is deliberate, and ends the report.
+	// A skip can also happen without a known miss: some clients look up the log start offset before they fetch, and a new leader knows
+	// no earlier miss. An administrator's reset passes the deleted records too, but it is deliberate, and so is no skip.
 	hasPassedDeleted := old.isLasting && o.Offset >= o.Previous+old.deleted
 	if skipped == 0 && hasPassedDeleted && committers.HasConsumer {
 		skipped = old.deleted
 	}
-	lacksRecords := o.Offset >= 0 && o.Offset < min(start, report.RecordsEnd)
+	lacksRecords := o.Offset >= 0 && o.Offset < min(start, report.RecordsEnd) // RecordsEnd is the offset after the last deleted record
 	if !lacksRecords {
 		return watchedOffset{}, skipped
 	}
@@ -148,7 +151,7 @@ func (c *groupCheck) judge(g group.Progress, o group.OffsetProgress) (w watchedO
 
 // missedRecords counts the offsets that the group has passed, and that one of its clients has failed to fetch before the commit.
 func (c *groupCheck) missedRecords(o group.OffsetProgress, clients replicastatus.ClientSet, misses []replicastatus.Miss) (records int64) {
-	counted := o.Previous // misses can overlap
+	counted := o.Previous // the offsets below it are counted already; misses can overlap
 	for _, m := range misses {
 		isPassed := o.Previous <= m.Offset && m.LogStart <= o.Offset
 		precedesCommit := c.askedAt.UnixMilli()-m.AgeMS-1 <= o.CommitMS // both times are rounded down

@@ -26,8 +26,8 @@ const (
 )
 
 // GroupLosses counts the records that retention or DeleteRecords has removed before a consumer group has read them. It covers the
-// groups that this broker coordinates. Such records are "deleted" while the committed offset is below the log start offset.
-// They are "skipped" once a consumer has moved the offset past them. Only the memory of this broker has the skipped ones.
+// groups that this broker coordinates. Such records are "deleted" while the committed offset is below the log start offset. They are
+// "skipped" once a consumer has moved the offset past them. The number of skipped records is kept only in this broker's memory.
 type GroupLosses struct {
 	reporter *Reporter
 	logger   *slog.Logger
@@ -35,8 +35,8 @@ type GroupLosses struct {
 	latest   atomic.Pointer[groupLossReport]
 
 	// Only the goroutine of the checks uses the other fields.
-	watched  map[groupPartition]watchedOffset // without the zero values
-	losses   map[groupTopic]GroupLoss         // without those that have no records
+	watched  map[groupPartition]watchedOffset // what the next check needs to know; only for offsets that have something to watch
+	losses   map[groupTopic]GroupLoss         // only those with deleted or skipped records
 	logLimit loglimit.Limit
 }
 

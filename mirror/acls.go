@@ -16,9 +16,9 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// The differences between the ACLs of both clusters are applied in up to four steps: add DENY entries, add ALLOW entries, remove ALLOW
-// entries, remove DENY entries. In that order a client only ever has rights that the old or the new ACLs give it. The copying must end
-// at a switch.
+// This file copies the source's ACLs. The differences between both clusters are applied in up to four steps: add DENY entries, add
+// ALLOW entries, remove ALLOW entries, remove DENY entries. In that order a client only ever has rights that the old or the new ACLs
+// give it. The copying must end at a switch.
 
 // aclStepPause lets the other brokers apply one step before the next begins. Brokers learn of literal and prefixed ACLs
 // through separate notifications, which may arrive in any order.
@@ -71,6 +71,7 @@ func (s *aclSync) runRound(ctx context.Context, metadata *source.Metadata, isReq
 // have the same ACLs. Copying from a broker that lags could bring back a revoked permission.
 func (s *aclSync) plan(ctx context.Context, metadata *source.Metadata, isRequested bool) (*compare.ACLPlan, error) {
 	if s.cfg.ACLs == nil {
+		// source.Stop makes an error that the mirror's status shows as the given state.
 		return nil, source.Stop(mirrorstatus.Conflict, "%v", mirrorconfig.ErrNoAuthorizer)
 	}
 	there, err := s.client.ACLs(ctx)
@@ -88,7 +89,8 @@ func (s *aclSync) plan(ctx context.Context, metadata *source.Metadata, isRequest
 	return plan, err
 }
 
-// withoutIgnoredNetworks makes the source's ACLs for networks unusable, unless all brokers of both clusters enforce them.
+// withoutIgnoredNetworks marks the source's ACLs whose host is a whole network as unusable, unless all brokers of both clusters enforce
+// them.
 func (s *aclSync) withoutIgnoredNetworks(ctx context.Context, metadata *source.Metadata, there source.ACLs) (source.ACLs, error) {
 	if !there.HasNetworks() {
 		return there, nil
@@ -184,7 +186,7 @@ func (m *Manager) PreviewACLs(ctx context.Context, mirror string) (p mirrorstatu
 			if plan.Restricting[b] {
 				p.Restricting = append(p.Restricting, b.String())
 			}
-			p.AddsFence = p.AddsFence || b == acl.DenyAllWrites(b.Name)
+			p.AddsFence = p.AddsFence || b == acl.DenyAllWrites(b.Name) // such an ACL closes a topic for producers
 		}
 	}
 	slices.Sort(p.Removed)

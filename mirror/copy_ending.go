@@ -33,9 +33,9 @@ type endCopyResult struct {
 // retryWaits are the pauses between the attempts to end a copy, or to prepare a truncation.
 var retryWaits = backoff.Policy{First: 100 * time.Millisecond, Max: 5 * time.Second}
 
-// run skips the offsets of lost records that were not copied again, and aborts the transactions that are still open. Before
-// a promotion or a drill, it also makes the log durable.
-// It retries until it succeeds or ctx ends. slots is a semaphore that limits how many partitions do this at a time.
+// run gives up the part of a lost tail that was not copied again, by skipping its offsets, and aborts the transactions that are still
+// open. Before a promotion or a drill, it also makes the log durable. It retries until it succeeds or ctx ends. slots is a semaphore
+// that limits how many partitions do this at a time.
 func (e *copyEnding) run(ctx context.Context, slots *budget.Slots, logger *slog.Logger) {
 	name := e.leadership.Partition().TopicPartition().String()
 	var result endCopyResult
@@ -108,7 +108,7 @@ func (e *copyEnding) describe(s *mirrorstatus.Partition, topicState mirrorconfig
 		s.Reason = result.err.Error()
 	case topicState == mirrorconfig.Fenced:
 		s.State = mirrorstatus.Fenced
-		s.SourceEnd = -1
+		s.SourceEnd = -1 // unknown
 	case topicState == mirrorconfig.Drill:
 		s.State = mirrorstatus.Drill
 	case topicState.IsOrdinary():

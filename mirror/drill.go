@@ -15,6 +15,7 @@ import (
 // In a drill, a topic copies nothing. The lag behind the source is usually known from the fetch responses, but there are none
 // in a drill. So the partition's leader polls the source for its offsets.
 
+// drillLag has what the polls have found.
 type drillLag struct {
 	sourceStart, sourceEnd int64
 	completeAt             time.Time // when the partition last had all records of the source
@@ -36,7 +37,7 @@ func newDrillLag(last mirrorstatus.Partition, now time.Time) *drillLag {
 // which the copied records end here.
 func (d *drillLag) update(theirs source.Log, copied int64, at time.Time) {
 	if theirs.Err != nil {
-		d.sourceEnd = -1
+		d.sourceEnd = -1 // unknown
 		d.complete = false
 		d.problem = theirs.Err.Error()
 		return

@@ -42,7 +42,7 @@ func (m *Manager) Candidates(ctx context.Context, mirror string) mirrorstatus.Ca
 	maps.DeleteFunc(metadata.Topics, func(name string, t source.Topic) bool {
 		local, exists := localTopics[name]
 		alreadyCopy := local.Settings[mirrorconfig.TopicMirror] == mirror && mirrorconfig.StateOf(local.Settings).IsCopy()
-		isClustersOwn := mirrorconfig.IsSystemName(name) && local.ID != t.ID // the rounds report it as skipped
+		isClustersOwn := mirrorconfig.IsSystemName(name) && local.ID != t.ID // each cluster has its own topic of that name
 		return !exists || m.cfg.isReserved(name, t) || isClustersOwn || alreadyCopy
 	})
 	acls, err := client.ACLs(ctx)
@@ -55,7 +55,7 @@ func (m *Manager) Candidates(ctx context.Context, mirror string) mirrorstatus.Ca
 	all := map[string]mirrorstatus.Candidate{}
 	starts := client.Starts(ctx, metadata) // the log start offsets
 	for name, settings := range client.Settings(ctx, slices.Collect(maps.Keys(metadata.Topics))) {
-		if acls.Fences(name) { // after "mirror promote --fence"
+		if acls.Fences(name) { // "mirror promote --fence" has closed the source's topic for producers with an ACL
 			settings.State = mirrorconfig.Fenced
 		}
 		if !settings.Relay { // the source's relay topics are no candidates

@@ -12,9 +12,9 @@ import (
 
 // This file decides which of a group's offsets at the source are committed here.
 //
-// The group's consumers may have moved to this cluster, and their offsets must then not be set back. So a round normally commits
-// only if the source's offset differs from the copied offset. For example, the copied offset is 100 and the group is at 120 here.
-// While the source stays at 100, nothing is committed. If an operator resets the source to 50, then 50 is committed here.
+// The group's consumers may have moved to this cluster, and their offsets must then not be set back. So a round normally commits only
+// if the source's offset differs from the copied offset. For example, the copied offset is 100 and the group is at 120 here. While the
+// source stays at 100, nothing is committed. If an operator resets the source to 50, then 50 is committed here.
 //
 // That holds for a copied offset in the normal state, CopyCurrent. In any other state, such as CopyDue, the source's offset has
 // yet to replace the offset here, whether it has changed or not.

@@ -26,7 +26,7 @@ type groupTopic struct {
 	state          mirrorconfig.State
 	ends           []int64          // by partition: where the copied records end
 	stopped        map[int32]string // the partitions that are diverged or stale
-	predatesMirror bool
+	predatesMirror bool             // the topic existed here before it joined the mirror
 }
 
 func (t *groupTopics) load(ctx context.Context, names []string) error {

@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/mirror/internal/compare"
 )
 
-// The mirror commits no offsets in a topic that is promoted or in a drill. It only stores copied offsets, for the time when the
-// topic follows the source again. group_states.go explains their states.
+// The mirror commits no offsets in a topic that is promoted or in a drill. It only stores copied offsets, for the time when the topic
+// follows the source again. They get the state CopyReleased in a promoted topic, and CopyInDrill in a drill.
 
 // writableTopicChanges returns the copied offsets to store for a group. endsBeforeDrill has an entry for each partition in a
 // drill.

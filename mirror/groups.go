@@ -34,8 +34,8 @@ type groupSync struct {
 	absent           absences      // since when the source no longer lists such a group
 	searchDeniedAt   time.Time     // when the source last refused to name the queues that have settings, but never had a member
 
-	// These are true for a group if the round has compared all its offsets. While a group is not compared, its consumers may move
-	// to this cluster and make progress unnoticed. So the round after such a gap takes care not to set that progress back.
+	// These are true for a group if the round has compared all its offsets. While a group is not compared, its consumers may move to
+	// this cluster and make progress unnoticed. So the next round that compares it takes care not to set that progress back.
 	comparedThisRound, comparedLastRound map[string]bool
 }
 

@@ -130,7 +130,8 @@ func (l *leader) report() (s mirrorstatus.Partition, mirror string) {
 			l.drill.describe(&s, time.Now())
 		}
 	}
-	// In the state Starting, the offsets of groups do not follow, which would set them back to the end of the log.
+	// Report Starting while the log lacks a lost tail. The offsets of groups are then not copied. Copying them would set them back to
+	// the end of the shortened log.
 	if _, lacks := l.leadership.LostTail(); lacks && s.State == mirrorstatus.Following {
 		s.State = mirrorstatus.Starting
 		s.Reason = cmp.Or(s.Reason, "the leader copies the records again that this cluster may have lost")

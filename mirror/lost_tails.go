@@ -11,10 +11,10 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// A partition that has lost its last records here copies them again. Meanwhile the topic's setting mirrorconfig.TopicLost lists
-// it. This file adds and removes the items, and replica/mirror_lost.go has their effects.
+// While a partition copies a lost tail again, the topic's setting mirrorconfig.TopicLost has an item for it. This file adds and removes
+// the items, and replica/mirror_lost.go has their effects.
 
-// StoreLostTails lists the partitions of these losses in the settings of their topics.
+// StoreLostTails adds an item for each loss. A loss names the offsets that a partition may have lost in an election.
 func StoreLostTails(ctx context.Context, configs *zkmeta.Configs, losses []replicastatus.Loss) error {
 	byTopic := map[string]map[int32]mirrorconfig.LostTail{}
 	for _, l := range losses {
@@ -84,7 +84,7 @@ func (m *Manager) completeTails(mirror string) (complete map[topicInState]map[in
 				continue
 			}
 			topic := topicInState{name: name, state: log.MirrorState()}
-			if topic.state != mirrorconfig.Following && !topic.state.IsSwitched() { // the end of a drill truncates the gap again
+			if topic.state != mirrorconfig.Following && !topic.state.IsSwitched() { // keep the item: a drill skips the lost offsets, but its end undoes that
 				continue
 			}
 			tail, isListed := log.Config().MirrorLost[partition]
@@ -106,8 +106,8 @@ func (m *Manager) completeTails(mirror string) (complete map[topicInState]map[in
 	return complete, anyListed
 }
 
-// endOfTail returns an offset above all that the log has lost. The source has had all of them, so its end will do.
-// The caller holds Manager.mu.
+// endOfTail returns an offset above all that the log has lost. The source has had all the lost records, so its end is such an offset
+// too, and may be lower than tail.Limit. The caller holds Manager.mu.
 func (l *leader) endOfTail(tail mirrorconfig.LostTail) int64 {
 	if l.partitionCopy == nil {
 		return tail.Limit

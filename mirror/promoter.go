@@ -213,7 +213,7 @@ func (p *promoter) promote(ctx context.Context, name string, from mirrorconfig.S
 	failures := map[int32]string{}
 	for i, r := range reports {
 		ends[i] = r.Copied
-		failures[r.Partition] = r.Stopped
+		failures[r.Partition] = r.Stopped // "diverged", "stale" or ""
 	}
 	to := mirrorconfig.Promoted
 	message := "promoted a topic; it takes writes, and does not follow the source any more"

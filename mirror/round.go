@@ -27,7 +27,7 @@ func (t *task) round(ctx context.Context, refresh bool) roundResult {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	var r mirrorstatus.Round
-	t.groups.beginRound(ctx, &r)
+	t.groups.beginRound(ctx, &r) // the work on groups that needs no source
 	_, r.Controller = t.cfg.Controller.Active()
 	metadata, sourceErr := t.sourceMetadata(ctx, r.Controller)
 	mirror := t.cfg.Topics.Mirrors.All()[t.client.Mirror]

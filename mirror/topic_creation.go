@@ -93,9 +93,9 @@ func (s *topicSync) prepareCreation(ctx context.Context, mirror string) (mirrorc
 	return m.Topics, err
 }
 
-// prepareCluster makes this cluster allocate producer ids from another range than the source. Copied batches keep the
-// source's producer ids, which must not collide with those of producers here. It also records that a mirror has run under this
-// release, so that no broker with an old disk takes the mirrors for older ones (upgrade.go).
+// prepareCluster makes this cluster allocate producer ids from another range than the source. Copied batches keep the source's producer
+// ids, which must not collide with those of producers here. It also records in ZooKeeper that mirrors run with the rules of this
+// release. Otherwise a broker that starts with the disk of an older release could apply that release's rules to them (upgrade.go).
 func (s *topicSync) prepareCluster(ctx context.Context) error {
 	if err := s.cfg.ZooKeeper.Cluster.MarkNewMirrorRules(ctx); err != nil {
 		return err

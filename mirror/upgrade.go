@@ -14,17 +14,19 @@ import (
 )
 
 // mirror.version 3 gave retention.ms, retention.bytes and the patterns of a mirror a new meaning, but stores them as before. So the
-// first broker of an upgrade notes which mirrors are older. A wrong note is dangerous: under the earlier rules, a mirror with its own
-// retention loses all records that the source has deleted.
+// first broker of an upgrade gives each existing mirror a "note": a setting which says that it keeps the earlier rules. A wrong note is
+// dangerous: under the earlier rules, a mirror with its own retention loses all records that the source has deleted.
 //
-// After a clean stop of all brokers, formats 10 to 13 leave no sign in ZooKeeper. A broker that has missed those releases then writes
-// wrong notes if it starts first. But the records in danger are on the disks of the other brokers. So each of these removes the notes
-// before it loads its logs.
+// The releases with the storage formats 10 to 13 have the new rules, but after a clean stop of all brokers they leave no sign of that
+// in ZooKeeper. Later releases leave a "mark" there. A broker that has missed those releases then writes wrong notes if it starts
+// first. But the records in danger are on the disks of the other brokers. So each broker whose disks have had one of those formats
+// removes the notes before it loads its logs.
 
 var errNothingToNote = errors.New("no mirror needs a note")
 
-// UpgradeRules decides which mirrors have the note mirrorconfig.RulesNote, at the first start of this release on dirs. Call it
-// before the broker reads its dynamic settings and loads its logs. Loading the logs changes the history of dirs.
+// UpgradeRules decides which mirrors have the note mirrorconfig.RulesNote, at the first start of this release on dirs. Call it before
+// the broker reads its dynamic settings and loads its logs. Loading the logs changes the history of dirs, which says which formats they
+// have had.
 func UpgradeRules(ctx context.Context, zk *zkmeta.Client, dirs storage.Directories, logger *slog.Logger) error {
 	history, err := dirs.History()
 	if err != nil {

@@ -18,9 +18,9 @@ type word struct {
 type wordKind uint8
 
 const (
-	literal wordKind = iota
-	oneWord
-	anyWords
+	literal  wordKind = iota
+	oneWord           // *
+	anyWords          // #
 )
 
 // parsePattern parses a pattern. Its literal words may have percent escapes, as in a URL.

@@ -13,7 +13,8 @@ import (
 // A copartition group is a set of topics that a Kafka Streams application joins with each other. They need the same partition count.
 // The group names its topics by their indexes in the lists of its subtopology.
 
-// copartition gives the topics of each copartition group the same count. derived is the result of adoptExistingCounts.
+// copartition gives the topics of each copartition group the same count. The keys of derived are the topics that have "adopted" the
+// count with which the application has run before.
 func (l *Layout) copartition(t *Topology, derived map[string]int32) {
 	for i := range t.Subtopologies {
 		s := &t.Subtopologies[i]

@@ -2,9 +2,10 @@ package topology
 
 import "slices"
 
-// The counts that countRepartitionTopics derives are only for topics that are new. An application that has run before has its state
-// spread by the counts of that time, and these can be others. Its source topics may have grown. Or Kafka has created its topics:
-// Kafka's counts depend on the order in which it visits the subtopologies, and that is the order of a hash table.
+// The counts that countRepartitionTopics derives from the source topics are only for topics that are new. An application that has run
+// before has its state spread by the counts of that time, which can differ from the derived ones. Its source topics may have grown. Or
+// Kafka has created its topics: Kafka's counts depend on the order in which it visits the subtopologies, and that is the order of a
+// hash table.
 //
 // Any count gives right results, if joined topics have the same one, and each changelog has one partition for each task.
 
@@ -76,7 +77,8 @@ func (l *Layout) sourceCountsOfWriters(t *Topology) map[string]int32 {
 // topic is smaller than a source topic of its writer, that source has grown. Kafka would stop the application. Here it goes on,
 // unless the growth can have moved keys away from their state:
 //
-//   - The writer has a state. Its changelog shows nothing if it is the source topic itself.
+//   - The writer has a state. A wrong count of its changelog would normally show the growth, but not if the changelog is the source
+//     topic itself.
 //   - The inputs of a subtopology no longer have one count. They can share a state without a join, for example after merge().
 //
 // derived is the result of adoptExistingCounts.

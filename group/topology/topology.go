@@ -1,7 +1,8 @@
 // Package topology has the topology of a Kafka Streams application (KIP-1071). It checks a topology, and works out
 // its tasks and its internal topics from the topics of a cluster.
 //
-// The package is pure. The group coordinator uses it, and so do the commands that say why a group is not ready.
+// A "count" is the number of partitions of a topic. The user creates the source topics, and the broker the internal ones. The package
+// is pure. The group coordinator uses it, and so do the commands that say why a group is not ready.
 package topology
 
 import (

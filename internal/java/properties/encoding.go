@@ -27,7 +27,8 @@ var errNUL = errors.New("the file has NUL bytes: it is damaged, or UTF-16 withou
 // Marked reports whether a file begins with a byte order mark, which names its encoding.
 func Marked(data []byte) bool { return bom.Present(data) }
 
-// decode returns the text of a file as UTF-16 units. Java's strings consist of these, and the escape \uXXXX stands for one.
+// decode returns the text of a file as UTF-16 units. Java's strings consist of these, and the escape \uXXXX stands for one. unmarked is
+// the encoding to assume if the file has no byte order mark.
 func decode(data []byte, unmarked encoding) ([]uint16, error) {
 	switch {
 	case bytes.HasPrefix(data, markUTF32LE), bytes.HasPrefix(data, markUTF32BE):

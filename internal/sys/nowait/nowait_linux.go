@@ -122,7 +122,7 @@ func Pread(file uintptr, p []byte, offset int64) (int, error) {
 func Sendfile(socket, file uintptr, offset int64, n int) (int, error) {
 	for {
 		at := offset
-		sysmon.Enter()
+		sysmon.Enter() // keeps the runtime's monitoring thread awake, which makes frequent system calls cheaper
 		sent, err := syscall.Sendfile(int(socket), int(file), &at, min(n, maxPiece))
 		if err != syscall.EINTR {
 			return max(sent, 0), err

@@ -29,7 +29,7 @@ func (c *napControl) napWhileBusy(period time.Duration) {
 	for {
 		callsBefore := c.calls.Load()
 		processorsInUse := meter.sample(time.Now())
-		hasExtra := extraProcessor.adjust(processorsInUse)
+		hasExtra := extraProcessor.adjust(processorsInUse) // raises GOMAXPROCS by one for the naps, unless the processors are busy anyway
 		if hasExtra {
 			for range period / napDuration {
 				sleep(&length)

@@ -14,6 +14,7 @@ import (
 // race detector or with -short, n is reduced to a twentieth, but not to fewer than 5 seeds.
 func PowerLoss(t *testing.T, from, n uint64) (uint64, uint64) {
 	t.Helper()
+	// race.Every is above 1 if a test should try only some of its cases.
 	if os.Getenv("GRACCHUS_POWERLOSS_SEEDS") == "" && race.Every(t) > 1 {
 		n = max(n/20, min(n, 5))
 	}

@@ -95,7 +95,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 	case c.in.over(now): // the other end's close, or a reset, has arrived
 		return 0, c.opError("write", syscall.EPIPE)
 	}
-	c.out.send(b, c.in)
+	c.out.send(b, c.in) // needs c.in because a send may break both directions
 	return len(b), nil
 }
 

@@ -41,9 +41,10 @@ type way struct{ from, to string }
 // host is the state of a host. It is off from a power loss until a process starts on it.
 type host struct {
 	off  bool
-	left map[*Conn]bool // connection ends of the processes that the power loss ended
+	left map[*Conn]bool // the ends of the connections that were open at the power loss
 }
 
+// link is the state of one direction between two hosts. The methods Cut, Block and Reject set its faults.
 type link struct {
 	Quality
 	cut     bool
