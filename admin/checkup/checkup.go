@@ -1,11 +1,11 @@
 // Package checkup runs the checks of a running cluster, for `gracchus doctor` and the console. table.go lists them.
 //
-// It collects the facts with the rights of the client's user. Package diagnose decides what is wrong. Packages mirror, share,
-// relay and tiering define the words of mirrors, queues, relay topics and tiered topics.
+// It collects the facts with the rights of the client's user. Package diagnose decides what is wrong. A queue is a share group. A relay
+// topic forwards its records to other topics. A report is what a Gracchus broker tells about its own state.
 //
-// An examination is one run of all checks, and keeps what they find for later checks. Each check returns an outcome: add
-// records problems, say records a sentence about what is fine, and skip records what could not be checked
-// because of an error. skip does nothing for a nil error.
+// An examination is one run of all checks, and keeps what they find for later checks. Each check returns an outcome: add records
+// problems, say records a sentence about what is fine, and skip records an unknown fact: something that could not be checked because of
+// an error. skip does nothing for a nil error.
 package checkup
 
 import (
@@ -41,7 +41,8 @@ type Cluster struct {
 type Result struct {
 	Good         []string               // a sentence for each thing that was found to be in order
 	UnknownFacts []diagnose.UnknownFact // what could not be checked, and why
-	// Evictions describes the recent evictions (package failover) that have ended.
+	// Evictions describes the recent evictions that have ended. Brokers evict a broker that they cannot reach, so that its partitions
+	// get new leaders.
 	Evictions []string
 	Groups    int // the number of groups that the user may see
 
@@ -51,7 +52,7 @@ type Result struct {
 
 // Run runs all checks. A check that fails, or that the end of ctx interrupts, adds an unknown fact to the result.
 func Run(ctx context.Context, c Cluster) *Result {
-	// listing serves as the lock of e.listed, the list of groups that the checks share.
+	// The checks share their facts through e. listing is the lock of its list of groups.
 	e := &examination{Cluster: c, listing: budget.NewSlots(1)}
 	if e.Visit == nil {
 		e.Visit = e.ping

@@ -10,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
+// checkLosses asks for the reports about lost records that no operator has acknowledged.
 func (e *examination) checkLosses(ctx context.Context) (o outcome) {
 	reports := admin.LossReports{Client: e.Client, Brokers: e.reached, Patience: e.Patience}
 	list, err := reports.Ask(ctx, replicastatus.LossQuery{Diagnose: true})
@@ -30,7 +31,7 @@ func (e *examination) checkGroupOffsets(ctx context.Context) (o outcome) {
 	return o
 }
 
-// addPositions adds the problems of positions that are beyond the end of a log.
+// addPositions adds the problems of groups whose offset (position) is beyond the end of a log. In a mirror's copy, that is no problem.
 func (e *examination) addPositions(ctx context.Context, o *outcome, beyond []diagnose.Position) {
 	beyond, err := admin.WithoutCopies(ctx, e.topicQuery(), beyond)
 	o.skip("offsets beyond the end of topics that may be copies of a mirror", err)

@@ -12,7 +12,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// checkNetworkACLs finds the ACLs for networks that match no client, on all brokers or on some.
+// checkNetworkACLs checks the ACLs whose host is a network, such as 10.0.0.0/8. Such an ACL matches no client if it is malformed, or on
+// a broker that does not support networks.
 func (e *examination) checkNetworkACLs(ctx context.Context) (o outcome) {
 	const what = "ACLs for networks"
 	ctx, cancel := context.WithTimeout(ctx, e.Patience)

@@ -13,8 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// checkRules looks at the rules for topics, at the brokers that must enforce them, and at the topics that break them. It says
-// nothing about a cluster without rules.
+// checkRules looks at the rules for topics, which limit the settings of topics or protect topics from deletion. It also checks that the
+// brokers enforce them, and that no topic breaks them. It says nothing about a cluster without rules.
 func (e *examination) checkRules(ctx context.Context) (o outcome) {
 	asking, cancel := context.WithTimeout(ctx, e.Patience)
 	defer cancel()
@@ -33,7 +33,7 @@ func (e *examination) checkRules(ctx context.Context) (o outcome) {
 	}
 
 	q := e.topicQuery()
-	if len(support.Enforcing) > 0 { // others hide the settings by which some topics are exempt
+	if len(support.Enforcing) > 0 { // other brokers hide the topic settings that exempt a topic from the rules
 		q.SettingsFrom = e.Client.Broker(int(support.Enforcing[0]))
 	}
 	violations, err := admin.RuleViolations(ctx, q, rules.Set)
@@ -43,7 +43,8 @@ func (e *examination) checkRules(ctx context.Context) (o outcome) {
 	if len(o.problems) == 0 && len(o.unknownFacts) == 0 {
 		o.say("All running brokers enforce the rules for topics, and no topic breaks a bound.")
 	}
-	// That is no problem, because a rule can be older than its topics. But its pattern may be misspelt.
+	// A rule that protects no topic is no problem, because its topics may be created later. Mention it, because its pattern may be
+	// misspelt.
 	if idle := protectNothing(rules.Set, e.Metadata); len(idle) > 0 {
 		const most = 5
 		o.say("%s no topic yet that this user may see: %s.", text.CountAs(len(idle), "rule protects", "rules protect"), text.List(idle, most))

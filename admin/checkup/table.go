@@ -92,7 +92,7 @@ type examination struct {
 
 	reports       admin.Findings
 	lostZooKeeper bool
-	hasOpenDamage bool // it can stop queues and relay topics, and their reports do not show that
+	hasOpenDamage bool // a log has unrepaired damage, which can stop queues and relay topics unnoticed
 	// waits has the partitions that serve no clients, because their leader may have lost records and waits for other replicas.
 	waits admin.Waits
 	// served is the cluster's metadata, changed so that the partitions in waits have no leader.

@@ -11,7 +11,8 @@ import (
 // This file collects the letters in batches. Each batch is one transaction, which also commits the position. If the user has given a
 // filter, the position stays, and the run stores its progress in the position's metadata.
 //
-// For workers with read_uncommitted, a separate commit before each batch stores the ends in that metadata (interrupted.go).
+// For workers with read_uncommitted, a separate commit before each batch stores the targets' end offsets (the ends) in that metadata.
+// After an interruption, the next run uses them to find the letters that were already sent (p.sentBefore).
 
 // batch is the next transaction.
 type batch struct {
@@ -67,7 +68,7 @@ func (p *partitionRun) stopIfUserMustDecide(ctx context.Context, l Letter) error
 	case l.Outcome == Old:
 		// The letter is so old that an earlier run, whose position has expired, may have sent it. Only a run that finds no position
 		// checks for old letters. So stop without a commit: with a stored position, the next run would send this letter unchecked.
-		p.sentCount -= int64(len(p.batch.records))
+		p.sentCount -= int64(len(p.batch.records)) // the collected records were counted, but are not sent now
 		return &StoppedError{l}
 	case l.Outcome == OtherTopic || l.Outcome == Superseded || l.Outcome == Undecided:
 		// The group does not read the target, or the letter could overwrite a newer value in a compacted target. The user must

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// Decisions are the user's choices for the letters at which a run would otherwise stop. Old and Superseded are "send", "skip",
-// or "" to stop.
+// Decisions are the user's choices for the letters at which a run would otherwise stop. Old and Superseded are "send", "skip", or "" to
+// stop. They apply to the letters with the [Outcome] of the same name.
 type Decisions struct {
 	Old, Superseded string
 	SkipOtherTopics bool

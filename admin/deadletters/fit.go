@@ -48,6 +48,7 @@ func (p *partitionRun) commitFitting(ctx context.Context, newPosition position) 
 		p.compressor.codec.Store(int32(codec))
 		return commit(ctx, p.Producer, admin.PositionGroup(p.Group), records, newPosition)
 	}
+	// Each attempt is a transaction of its own.
 	err := attempt(record.Snappy, p.batch.records...)
 	if !isTooLarge(err) {
 		return err // success, or a failure that has nothing to do with the size

@@ -20,6 +20,7 @@ import (
 //   - That run's position has expired, so nobody knows what it has sent. If there is no position, a letter that is older than the
 //     retention of offsets therefore gets the outcome Old. That stops the run, and the user must decide.
 
+// partitionRun handles the letters of one partition of the dead letter topic.
 type partitionRun struct {
 	// Resender has the options, and the state that the partitions share.
 	*Resender

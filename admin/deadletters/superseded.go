@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// If a compacted target has got a newer value for a key since the original record, the letter is superseded: sending it would
-// overwrite that value. This file finds such letters in one partition of the dead letter topic. A letter whose original is gone
-// counts as superseded too, because a tombstone may have deleted its key.
+// A letter holds an original record. If a compacted target has a newer value for that record's key, the letter is superseded: sending
+// it would overwrite that value. This file finds such letters in one partition of the dead letter topic. A letter whose original is
+// gone counts as superseded too, because a tombstone may have deleted its key.
 
 // maxKeys is how many keys a run looks up in one pass over the targets.
 const maxKeys = 100_000

@@ -31,7 +31,7 @@ type Cluster struct {
 
 	authorizer admin.Authorizer // empty unless the file changes ACLs
 
-	// These are empty unless the file has rules for topics. An export has only the first two.
+	// These are empty unless the file has rules for topics. An export has only rules and hiddenRules.
 	rules            admin.Rules
 	hiddenRules      error // why the rules could not be read
 	ruleFacts        admin.RuleFacts

@@ -13,13 +13,14 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
 
+// presentQueue is a queue as the cluster has it now.
 type presentQueue struct {
 	kind       string // the type of the group; "" if it does not exist
 	hasWorkers bool
 	topics     []string
 	config     admin.ConfigValues // a group can have settings before it exists
-	// A plan gives a queue some "implied" settings that the file lacks, such as a long lock duration. probed says which of them the
-	// brokers accept. It is nil if the brokers were not asked, or have refused to answer.
+	// probed says which of the queue's implied settings the brokers accept. It is nil if the brokers were not asked, or have refused to
+	// answer.
 	probed *probedQueue
 }
 

@@ -15,6 +15,8 @@ import (
 
 // Brokers learn of changes with a delay. The checks in this file find out whether one broker has caught up.
 
+// partitionsCheck looks for the new partitions of topics, and for their leaders. Like each check, it has a function Lacks, which
+// returns a change that the broker does not show yet, or "". Entries estimates the size of the response.
 func partitionsCheck(topics []TopicChange) admin.BrokerCheck {
 	var names []string
 	entries := 0

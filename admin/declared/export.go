@@ -132,8 +132,8 @@ func (e *exporter) queue(name string, q presentQueue) *yaml.Node {
 
 // adjustForImpliedValues edits the settings that are exported for a queue, so that "gracchus apply" creates an equal queue.
 //
-// For a few settings, apply writes an "implied" value if the file has none, such as a lock duration of 5 minutes. So a queue with
-// 5 minutes needs no line in the file. A queue with 30 seconds needs one, even if that is just the brokers' default.
+// For a few settings, apply writes an implied value if the file has none, such as a lock duration of 5 minutes. So a queue with 5
+// minutes needs no line in the file. A queue with 30 seconds needs one, even if that is just the brokers' default.
 func adjustForImpliedValues(exported map[string]string, name string, q presentQueue) {
 	impliedValues := queues.Defaults(exported[groupconfig.DeadLetterTopic])
 	for setting, implied := range impliedValues {

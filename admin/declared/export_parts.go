@@ -62,6 +62,7 @@ func (w *partWriter) addItem(keys []string, item *yaml.Node) {
 func (w *partWriter) next(kind yaml.Kind, keys ...string) *yaml.Node {
 	sharedKeys := sharedPrefixLen(keys, w.lastKeys)
 	keysInTree := sharedKeys
+	// A new part has an empty tree, so it must repeat the shared keys.
 	if isFull := w.entries > 0 && w.entries%entriesPerPart == 0; isFull {
 		w.flush()
 		progress.Report(w.ctx, progress.Step{What: "writing entries", Done: w.entries})

@@ -7,8 +7,11 @@
 // A file owns what it names: all settings of a topic, a queue or a rule, all ACLs of a principal, and all quotas of an entity.
 // Everything else stays as it is. So each team can have its own file, and no state is stored between runs.
 //
-// Packages share and relay define the words of queues and relay topics. This package adds:
+// Its words:
 //
+//   - A queue is a share group. A relay topic forwards its records to other topics, its targets. Each route is a setting for one
+//     target.
+//   - A rule for topics limits the settings of matching topics, or protects them from deletion.
 //   - A plan lists the changes that make the cluster match a file. An export writes the present state as a new file.
 //   - The author is the user who applies a file.
 //   - A grant is an Allow ACL, and a denial is a Deny ACL.
@@ -64,6 +67,7 @@ func (q queue) deadLetterTopic() string { return q.statedOrImplied[groupconfig.D
 // waits returns the queue's list of pauses between the deliveries of a record that fails.
 func (q queue) waits() string { return q.statedOrImplied[groupconfig.RetryBackoff] }
 
+// rule is an ACL with its line in the file. It is not a rule for topics.
 type rule struct {
 	line int
 	admin.ACL

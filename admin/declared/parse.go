@@ -37,6 +37,8 @@ func (f *File) parse(data []byte) error {
 	if err != nil {
 		return err
 	}
+	// The methods of r take a YAML node and its name for messages. They collect errors in r.errs and go on, so that the user sees
+	// several mistakes at once.
 	r := &reader{file: f}
 	sectionKeys := []string{"topics", "queues", "streams", "relays", "acls", "quotas", rulesKey, NamePatternKey}
 	sections := r.fields(root, "the file", sectionKeys...)

@@ -21,6 +21,7 @@ import (
 //	  - user: shop
 //	    config: {producer_byte_rate: 10485760}
 
+// resourceKeys returns the YAML keys for the types of resources, such as topic and group.
 func resourceKeys() (keys []string) {
 	for _, t := range acl.ResourceTypes {
 		keys = append(keys, admin.ResourceTypeName(t))

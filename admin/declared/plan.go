@@ -167,7 +167,7 @@ type planner struct {
 	*Plan
 	wanted map[string]topic // the topics that the file declares, and those that it implies, such as a queue's dead-letter topic
 
-	repeated map[warningKey]repetitions
+	repeated map[warningKey]repetitions // the warnings that differ only in their resource, for mergeRepetitions
 }
 
 const maxNames = 5

@@ -11,7 +11,9 @@ import (
 	"github.com/gracchus-mq/gracchus/config/targettopic"
 )
 
-// A file implies these topics: a queue's dead letter topic, and the failed topic and the check topic of a relay topic.
+// A file implies these topics: a queue's dead letter topic, and the failed topic and the check topic of a relay topic. The failed topic
+// gets the records that cannot be forwarded. The check topic gets reminders of records that their producer has neither committed nor
+// rolled back.
 //
 // The "sources" of an implied topic are the topics whose records it gets. A new implied topic is made as durable as its sources.
 

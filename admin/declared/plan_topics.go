@@ -11,6 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
+// planTopics plans the creation of the wanted topics that are missing, and the changes of those that exist. p.wanted has the topics
+// that the file declares or implies.
 func (p *planner) planTopics() {
 	models := p.leaderModels()
 	byMetricName := map[string]string{}

@@ -27,7 +27,7 @@ const (
 // namePatternEntry is the name under which the name pattern stands among the rules. No rule in a file can have it.
 const namePatternEntry = ""
 
-// topicRule is a rule for topics, or the name pattern.
+// topicRule is a rule for topics, or the name pattern: the regular expression that the names of new topics must match.
 type topicRule struct {
 	line     int
 	settings map[string]string // by their full names; empty if the file removes the rule
@@ -92,6 +92,7 @@ func (r *reader) topicRule(e entry) topicRule {
 	}
 	isReadWhole := len(r.errs) == errorsBefore
 	if err := checkRule(rr.settings); err != nil && isReadWhole {
+		// The error begins with the name of the setting. Use it to report the line of that setting.
 		setting, _, _ := strings.Cut(err.Error(), ": ")
 		place := rr.nodes[setting]
 		if place == nil {

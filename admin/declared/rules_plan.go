@@ -20,19 +20,20 @@ import (
 )
 
 // This file plans the changes of the rules for topics. All rules change in one request, before any topic does. So the new rules judge
-// the file's topics. The brokers can validate these only by the old rules, so the plan judges them itself.
+// the file's topics. Before that, the brokers could validate the topics only by the old rules, so the plan checks them itself.
 
 // RuleChange creates, changes or removes a rule for topics, or the name pattern.
 type RuleChange struct {
 	Name         string // "" for the name pattern
 	New, Removed bool
 	Settings     Settings // with the full names of the brokers' settings
-	Unprotects   string   // says whose protection ends; "" if none does
+	Unprotects   string   // says which topics lose their protection from deletion; "" if none do
 }
 
 // IsNamePattern reports whether the change is about the name pattern.
 func (c RuleChange) IsNamePattern() bool { return c.Name == namePatternEntry }
 
+// creationDefaults is what a new topic gets from the controller.
 type creationDefaults struct {
 	partitions, replicas int
 	config               map[string]string
@@ -53,7 +54,7 @@ func (c *Cluster) readRules(ctx context.Context, client *kgo.Client) (err error)
 		return err
 	}
 	c.ruleBroker = enforcing[0]
-	if slices.Contains(enforcing, metadata.ControllerID) { // it creates the topics, so its defaults count
+	if slices.Contains(enforcing, metadata.ControllerID) { // the controller creates the topics, so its defaults count
 		c.ruleBroker = metadata.ControllerID
 	}
 	broker := client.Broker(int(c.ruleBroker))

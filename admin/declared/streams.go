@@ -17,6 +17,7 @@ type StreamsChange struct {
 	Settings Settings
 }
 
+// streamsGroup returns the settings of an entry in the file's section "streams".
 func (r *reader) streamsGroup(e entry) map[string]string {
 	name := e.key.Value
 	if other, twice := r.file.queues[name]; twice {

@@ -1,7 +1,8 @@
 package diagnose
 
 // This file is a part of the catalog of checks, from which the manual's page about "gracchus doctor" is generated. It has the checks
-// about changes of a whole cluster: a restore, a migration from or to Kafka, and mirrors.
+// about changes of a whole cluster: a restore, a migration from or to Kafka, and mirrors. The arguments of add are the check's id, its
+// levels, what it finds, and what the operator should do.
 
 var (
 	restoreChecks = &section{

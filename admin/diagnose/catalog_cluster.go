@@ -1,6 +1,7 @@
 package diagnose
 
-// This file lists checks of "gracchus doctor", in sections. It only describes them, for the reference in docs/reference/doctor.md.
+// This file lists checks of "gracchus doctor", in sections. It only describes them, for the reference in docs/reference/doctor.md. The
+// arguments of add are the check's id, its levels, what it finds, and what the operator should do.
 
 var (
 	connectionChecks = &section{title: "Connections"}

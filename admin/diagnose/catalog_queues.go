@@ -1,6 +1,7 @@
 package diagnose
 
-// This file lists the checks of queues and relay topics for the documentation. Other files perform them.
+// This file lists the checks of queues and relay topics for the documentation. Other files perform them. The arguments of add are the
+// check's id, its levels, what it finds, and what the operator should do.
 
 var (
 	queueChecks = &section{title: "Queues"}

@@ -11,7 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
-// endedDamageShown is how long damage that has ended stays a warning. That covers a weekend.
+// endedDamageShown is how long damage stays a warning after it was found, if it has ended: it was repaired, skipped or removed. That
+// covers a weekend.
 const endedDamageShown = 3 * 24 * time.Hour
 
 // damagedFiles returns one problem for each state that the damage of a broker has.
@@ -53,7 +54,7 @@ func endingOf(state replicastatus.DamageState) string {
 	case replicastatus.DamageRemoved:
 		return "Retention or a truncation has removed the damage."
 	}
-	// A log that was set back counts as repaired, although it may still wait for other replicas.
+	// A log that the broker no longer trusts counts as repaired, although it may still wait for other replicas.
 	return "It has repaired the damage, or has stopped trusting the content."
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
+// deletionCause is a broker for which deletions of topics wait. It is down, or it runs and has not deleted its replicas.
 type deletionCause struct {
 	broker int32
 	isDown bool

@@ -127,6 +127,7 @@ func (e Eviction) describe() string {
 	return what + ": " + strings.Join(evidence, "; ") + "."
 }
 
+// linkGroup has the broken links with the same target and the same evidence.
 type linkGroup struct {
 	from     []int32
 	to       int32

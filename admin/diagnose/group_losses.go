@@ -24,7 +24,7 @@ type Backlog struct {
 // IsNearRetention reports whether retention is about to delete some of the offsets.
 func (b *Backlog) IsNearRetention() bool { return b.oldRecords() > 0 || b.largeRecords() > 0 }
 
-// oldRecords returns the number of offsets near retention.ms.
+// oldRecords returns the number of unread offsets that are older than half of retention.ms.
 func (b *Backlog) oldRecords() int64 {
 	if b.Retention == nil {
 		return 0
@@ -32,7 +32,7 @@ func (b *Backlog) oldRecords() int64 {
 	return min(b.Retention.Old, b.remaining())
 }
 
-// largeRecords returns the number of offsets near retention.bytes.
+// largeRecords returns the number of unread offsets if they take more than half of retention.bytes, and 0 otherwise.
 func (b *Backlog) largeRecords() int64 {
 	if b.Retention == nil || !b.Retention.isNearSize(b.Offset, b.LogStart, b.End) {
 		return 0
@@ -46,7 +46,7 @@ func (b *Backlog) remaining() int64 { return min(b.Lag, b.End-b.LogStart) }
 // GroupLosses collects the records that consumer groups have lost or may lose soon. All groups with the same cause in the same topic
 // share one problem. The zero value is empty.
 type GroupLosses struct {
-	records map[lossCause]map[string]int64 // by group
+	records map[lossCause]map[string]int64 // the number of records, by cause and group
 	limits  map[string]*RetentionRisk      // by topic
 	lostIn  map[string][]int32             // by topic: the partitions in which any group has lost records
 }
@@ -64,7 +64,7 @@ func (l *GroupLosses) AddBacklog(b *Backlog) {
 	}
 }
 
-// AddSkip adds what a group's coordinator reports.
+// AddSkip adds the deleted records that a group has already moved past, as its coordinator reports them.
 func (l *GroupLosses) AddSkip(s report.Skip) {
 	l.add(lossCause{recordsSkipped, s.Topic}, s.Group, s.Records)
 }

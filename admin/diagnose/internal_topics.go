@@ -15,13 +15,14 @@ const replicateInternalTopics = "Run gracchus cluster replicate-internal-topics 
 // InternalTopics finds internal topics that are less safe than the cluster allows. brokers is the number of brokers that run.
 func InternalTopics(brokers int, partitions iter.Seq[Partition]) []Problem {
 	allowed := internaltopic.Replicas(brokers)
-	var fewReplicas, lowMinimum []string // a topic for each partition
+	var fewReplicas, lowMinimum []string // topic names, repeated for each partition with that weakness
 	for p := range partitions {
 		if !protocol.IsOwnTopic(p.Topic) {
 			continue
 		}
 		replicas := len(p.Replicas) - len(p.Adding)
-		// The default for all topics is a decision about the whole cluster, and no leftover of a smaller one.
+		// Do not report a low min.insync.replicas that the topic inherits from the brokers: the operator has chosen it for the whole
+		// cluster.
 		followsDefault := internaltopic.InheritsMinInSync(p.Topic) && !p.OwnMinISR
 		isMinimumKnown := p.MinISR > 0
 		if replicas < allowed {

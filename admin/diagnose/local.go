@@ -14,7 +14,7 @@ type Local struct {
 	SetAside     []SetAside                // files with committed records that a truncation has removed from a replica
 	Damage       []replicastatus.Damage    // open and recently ended
 	Scrubbed     []replicastatus.Directory // how well the log directories are checked
-	RefusedLogs  []RefusedLog
+	RefusedLogs  []RefusedLog              // logs with another topic's id
 	ZooKeeper    ZooKeeper
 	Failover     Failover
 	Logins       FailedLogins

@@ -10,7 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
-// One power failure causes a report for many partitions. An "event" is a run of reports that follow each other closely.
+// Brokers keep a report of each loss of committed records, until an operator acknowledges it. One power failure causes reports for many
+// partitions. An "event" is a run of reports that follow each other closely.
 const (
 	// eventPause is the time without a report that ends an event. It is longer than an election's wait for absent replicas.
 	eventPause = 10 * time.Minute
@@ -18,13 +19,15 @@ const (
 	maxEvents = 3
 )
 
+// reportCause is what the reports of one problem have in common.
 type reportCause struct {
 	kind    replicastatus.LossKind
 	cause   replicastatus.Cause
 	certain bool
 }
 
-// Losses returns the problems for reports about lost records, the latest event first. id acknowledges all of these reports.
+// Losses returns the problems for reports about lost records, the latest event first. id is what the operator passes to --acknowledge
+// for all of these reports.
 func Losses(losses []replicastatus.Loss, id string) (problems []Problem) {
 	for _, event := range lossEvents(losses) {
 		var found causes[reportCause]
@@ -58,6 +61,7 @@ func lossEvents(losses []replicastatus.Loss) (events [][]replicastatus.Loss) {
 	return events
 }
 
+// lossSum sums up the reports of one problem.
 type lossSum struct {
 	first, last time.Time
 	subjects    map[string]bool // the partitions or transactions
@@ -68,6 +72,7 @@ func (s *lossSum) add(l replicastatus.Loss) {
 	all, _ := l.Count()
 	s.losses += all
 	began := l.Time
+	// A report can include earlier ones that were merged into it.
 	if l.Merged.Count > 0 {
 		began = l.Merged.Since
 	}
@@ -157,8 +162,8 @@ func (p Problem) IsLoss() bool {
 	return p.Check == CheckLostRecords || p.Check == CheckIncompleteTransaction
 }
 
-// PointToSetAside tells the reader of a loss that a replica has saved records. A replica that returns after the election has
-// records within the gap, and sets them aside.
+// PointToSetAside adds a hint to the problems about lost records, if a replica has set records aside: saved them in a file before a
+// truncation. A replica that returns after an election may have saved the lost records that way.
 func PointToSetAside(problems []Problem) {
 	if !slices.ContainsFunc(problems, func(p Problem) bool { return p.Check == CheckSetAsideRecords }) {
 		return

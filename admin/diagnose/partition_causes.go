@@ -8,6 +8,7 @@ import (
 // read. That lets "gracchus doctor" correct the text: "Start broker 3" is wrong if another check shows that broker 3 runs but cannot
 // be reached.
 
+// partitionCause is why partitions have a problem, and the brokers that are the reason.
 type partitionCause struct {
 	kind partitionKind
 	// brokers is a string of ids, so that a cause can be a map key. %v prints it as "broker 1" or "brokers 2, 3".

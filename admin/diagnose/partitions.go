@@ -63,6 +63,8 @@ func Partitions(running []int32, partitions iter.Seq[Partition]) []Problem {
 	return problems
 }
 
+// partitionFindings groups partitions by the cause of their problem. Many stopped brokers could give thousands of causes, one for each
+// combination. sets limits that: beyond a maximum, it gives all further combinations the shared key otherSets.
 type partitionFindings struct {
 	byCause            causes[partitionCause]
 	sets               brokerSets[partitionKind]

@@ -15,6 +15,7 @@ import (
 // This file finds what stops or slows the deliveries of a queue. Each partition has a Report from its leader, which is nil if
 // the leader has not responded.
 
+// The thresholds from which the checks of this file report a problem.
 const (
 	maxHold                = time.Hour        // how long a worker holds one job
 	maxHoldWhileBlocking   = time.Minute      // how long a worker holds a job that keeps other jobs from being delivered

@@ -21,7 +21,7 @@ func limitProblems(q *Queue, now time.Time) (problems []Problem) {
 		if r == nil || r.Limit == "" {
 			continue
 		}
-		ofLocks := r.Limit == sharestatus.LimitLocks || r.Limit == sharestatus.LimitWindow
+		ofLocks := r.Limit == sharestatus.LimitLocks || r.Limit == sharestatus.LimitWindow // both limit the jobs in flight
 		if ofLocks && heldFor(r, now) < maxHoldWhileBlocking && inBackoff(r) < manyWaiting {
 			continue
 		}

@@ -18,6 +18,7 @@ func RelaysBeforeKafka(names []string, reports []RelayTopic) (all []Problem) {
 		t := &reports[i]
 		sum, uncounted := t.Total()
 		counted[t.Name] = uncounted == 0 && len(t.Partitions) > 0
+		// A record is pending until it has been forwarded.
 		if sum.Pending() > 0 {
 			pending = append(pending, fmt.Sprintf("%s (%d undecided, %d waiting, %d ready, %d unread)",
 				t.Name, sum.Undecided, sum.Waiting, sum.Ready, sum.Unread))

@@ -2,7 +2,8 @@ package diagnose
 
 import "github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 
-// This file has the values of reports that carry problems. Package protocol/report has the other reports.
+// A report is JSON about its own state that a broker returns through DescribeConfigs. This file has the reports that carry problems.
+// Package protocol/report has the other reports.
 
 // Findings has the problems that one broker knows of.
 type Findings struct {
@@ -28,10 +29,11 @@ type Findings struct {
 	HiddenGroups bool `json:"hiddenGroups,omitempty"`
 }
 
-// LossList is the response to a [replicastatus.LossQuery]. It has only the losses that the user may see.
+// LossList is the response to a [replicastatus.LossQuery]. The query selects reports of lost records, and may acknowledge them. The
+// list has only those that the user may see.
 type LossList struct {
 	Denied bool `json:"denied,omitempty"` // the user may not acknowledge
-	// Changed says that nothing was acknowledged, because the selection has another ID.
+	// Changed says that nothing was acknowledged, because the selected reports have changed since the user got their ID.
 	Changed bool   `json:"changed,omitempty"`
 	Error   string `json:"error,omitempty"` // why there is no result
 

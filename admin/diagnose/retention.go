@@ -38,6 +38,7 @@ const (
 	mayBeCompacted                 // compaction may remove the unfinished records of a queue
 )
 
+// lossCause is the key by which losses, and risks of them, are grouped into problems.
 type lossCause struct {
 	kind  lossKind
 	topic string

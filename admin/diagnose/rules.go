@@ -45,13 +45,13 @@ func UnenforcedRules(brokers []int32) []Problem {
 	}}
 }
 
-// brokenBound is a bound that topics break.
+// brokenBound is a bound that topics break. subject is what the rule limits, such as a setting, and allowed describes the valid values.
 type brokenBound struct{ rule, subject, allowed string }
 
 // RuleViolations returns a problem for each bound that existing topics break. found has the violations by topic.
 func RuleViolations(found map[string][]topicrules.Violation) []Problem {
 	var bounds causes[brokenBound]
-	first := map[brokenBound]string{}
+	first := map[brokenBound]string{} // the first topic that breaks each bound, as an example
 	for _, topic := range slices.Sorted(maps.Keys(found)) {
 		for _, v := range found[topic] {
 			b := brokenBound{rule: v.Rule, subject: v.Subject, allowed: v.Allowed}
