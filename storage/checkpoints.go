@@ -45,7 +45,7 @@ type checkpoints struct {
 	unsorted       bool            // logs is not sorted by name
 	stale          [checkpointKinds]map[protocol.TopicPartition]struct{}
 	serials        checkpointSerials     // of the files that are durable
-	wasDamaged     [checkpointKinds]bool // at the start
+	wasDamaged     [checkpointKinds]bool // the file was damaged at the broker's start
 	mustRewrite    [checkpointKinds]bool // the file is damaged or lacks a checksum, even if its entries are right
 	verified       [checkpointKinds]bool // updateIfMoved has found the file right, and no offset has moved since
 

@@ -13,13 +13,14 @@ const (
 	maxIncidents  = 100
 	maxDamageText = 1000 // the length of a reason or a detail in the history
 
-	// One event can damage many files, and the scrubber may need days to find them all. So later damage begins a new incident only
-	// if the scrubber has checked its place since the last incident began. These two bound the length of an incident anyway.
+	// One event can damage many files, and the scrubber may need days to find them all. So later damage begins a new incident only if
+	// the scrubber has checked its log or directory since the last incident began. These two bound the length of an incident anyway.
 	shortestIncident = time.Minute
 	longestIncident  = 7 * 24 * time.Hour
 )
 
-// damageHistory has the recent damage of one log directory, and counts its incidents. Any goroutine may use it.
+// damageHistory has the recent damage of one log directory, and counts its incidents. An incident is one event that damages files,
+// however many. Any goroutine may use it.
 type damageHistory struct {
 	mu    sync.Mutex // never held while the disk or a log is used
 	saved savedHistory
@@ -33,7 +34,8 @@ type savedHistory struct {
 	Incidents []time.Time            `json:"incidents,omitempty"` // when each was first noticed, the oldest first
 }
 
-// add records damage or its new state. At lastIntact, its place had no unknown damage. add returns the number of recent incidents.
+// add records damage or its new state. lastIntact is the last time at which the scrubber knew all damage of that log or directory. add
+// returns the number of recent incidents.
 func (h *damageHistory) add(damage replicastatus.Damage, lastIntact time.Time) (incidents int, isNewIncident bool) {
 	damage.Reason = text.Truncate(damage.Reason, maxDamageText)
 	damage.Detail = text.Truncate(damage.Detail, maxDamageText)

@@ -26,10 +26,10 @@ type directory struct {
 	path    string     // absolute
 	fs      *watchedFS // all access to the directory goes through it
 	logger  *slog.Logger
-	table   *logTable // of the store
-	damage  *Damage   // of the store
-	space   diskSpace // handles a full disk
-	writes  writeMonitor
+	table   *logTable    // of the store
+	damage  *Damage      // of the store
+	space   diskSpace    // handles a full disk
+	writes  writeMonitor // detects a disk that hangs
 	appends appendBudget
 
 	writeTimes, syncTimes metrics.Histogram // the durations of writes and fsyncs of files, in nanoseconds
@@ -44,7 +44,7 @@ type directory struct {
 	ignoresCase bool // the file system takes Orders-0 and orders-0 for the same name; set during start-up
 
 	// These fields serve the start and the stop of the store, and the placement of partitions.
-	lastStopClean  bool
+	lastStopClean  bool        // the clean-shutdown marker existed at the start
 	lacksEnds      bool        // the stop was clean, but its recovery points are damaged, so nothing shows where the logs ended
 	sameBoot       bool        // the host has not rebooted since the last start
 	loaded         atomic.Bool // every log has been opened
@@ -63,11 +63,11 @@ type directory struct {
 	limits      offsetLimits
 	generation  generation
 	doubtsFile  doubtsFile
-	removals    removals
+	removals    removals // deleted partitions whose files still exist
 	aside       asideFiles
 
 	damageHistory damageHistory
-	damageLines   loglimit.Limit
+	damageLines   loglimit.Limit // limits the log lines about damage
 	scrubJobs     scrubJobs
 	scrubFile     scrubFile
 

@@ -15,7 +15,7 @@ const (
 	liveDir      dirKind = iota // <topic>-<partition>: a log in use
 	deleteDir                   // …-delete: a deleted partition
 	futureDir                   // …-future: a future log
-	strayDir                    // …-stray: a partition that Kafka or an operator set aside
+	strayDir                    // …-stray: a partition that Kafka or an operator has put out of use
 	duplicateDir                // the superfluous one of two directories of a partition; scan assigns this kind
 )
 

@@ -7,7 +7,12 @@
 // Package commitlog defines the words of a single log, and package mirror those of mirrors.
 //
 //   - Damage is bytes on a disk that fail a check. The scrubber reads all logs again and again to find it.
-//   - A log is in doubt if it may lack records that this broker has acknowledged, for example after a power failure.
+//   - A job of the scrubber reads logs of one directory. It is the periodic pass through all logs, or an operator's request for a topic.
+//   - A log is in doubt if it may lack records that this broker has acknowledged, for example after a power failure. The doubt is
+//     proven if the log is certainly short, missing or set back.
+//   - An offset limit is a stored offset that no acknowledged record of a log reaches. It bounds what a power failure can have lost.
+//   - The reserve is a file that holds disk space back for the time when the disk is full.
+//   - Each log directory has a flusher, which syncs its logs in the background.
 //   - A log or a log directory is set back if an older state of its files has replaced the last one, as with a snapshot of the disk.
 //   - Committed records that a truncation removes are set aside: they are saved in a file for the operator.
 //   - A move copies a partition's log to a future log in another log directory, which replaces it at the end.
@@ -25,8 +30,8 @@
 //	log-start-offset-checkpoint       per log: the log start offset, if DeleteRecords moved it
 //	replication-offset-checkpoint     per log: the offset below which its records are known to be committed
 //	cleaner-offset-checkpoint         per compacted log: where the next compaction begins
-//	gracchus-reserve                  the reserve: it holds space for the time when the disk is full
-//	gracchus-scrub.json               the place of the [Scrubber], and the history of [Damage]
+//	gracchus-reserve                  the reserve
+//	gracchus-scrub.json               the progress of the [Scrubber], and the history of [Damage]
 //	gracchus-log-doubts.json          the logs that may have lost records, see [Doubts]
 //	gracchus-offset-limits            per log that is being written: no acknowledged offset reaches this one, see commitlog.Limit
 //	gracchus-aside.orders-0.….log     committed records that a truncation has removed, see [AsideFile]

@@ -42,8 +42,8 @@ type Evidence struct {
 	Limit int64
 }
 
-// merge adds later evidence. A reboot does not explain a loss that was found without one. But a start after kill -9 finds the loss of
-// an earlier reboot again, and that is no new loss.
+// merge adds later evidence. A "loss" is a proven doubt. If a loss was found without a reboot, the result does not have AfterReboot.
+// The exception is a later loss that is no stronger than e: a start after kill -9 finds the loss of an earlier reboot again.
 func (e Evidence) merge(later Evidence) Evidence {
 	hasOtherCause := e.isLossWithoutReboot() || later.isLossWithoutReboot() && later.Doubt > e.Doubt
 	return Evidence{

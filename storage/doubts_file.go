@@ -17,6 +17,7 @@ import (
 // doubtsFileName is the file in each log directory that lists the doubts. Kafka and earlier releases ignore it.
 const doubtsFileName = "gracchus-log-doubts.json"
 
+// savedDoubts is the JSON in that file.
 type savedDoubts struct {
 	Version int `json:"version"`
 	Format  int `json:"format"` // the stored format of the release that has written the file; see History
@@ -61,6 +62,7 @@ type doubtsFile struct {
 	savedChangeCount atomic.Int64
 }
 
+// fileContent is what doubtsFile reads and writes.
 type fileContent struct {
 	logs map[protocol.TopicPartition]Evidence
 	// sameBoot means that the lock file's id shows that the host has not rebooted since the file was written, and that the

@@ -8,11 +8,12 @@ import (
 // missingLogs is what the broker's start has shown about logs that are not here. Only the controller knows which logs should be.
 // It does not change after the start.
 type missingLogs struct {
-	// mayLackDisk means that a log directory is new, was set back, has left log.dirs, or has lost its limits. Any log may have been there.
+	// mayLackDisk means that a log directory is new, was set back, has left log.dirs, or has lost its offset limits. Any log may have
+	// been there.
 	mayLackDisk bool
-	afterReboot bool
-	// limits has Evidence.Limit for the logs of which a file has a trace. If all disks are here, any other log was never
-	// created, or had acknowledged nothing.
+	afterReboot bool // the host has rebooted without a clean stop, which may explain a missing log
+	// limits has Evidence.Limit for the logs that are missing, but have left a "trace": an entry in a checkpoint, limits or doubts
+	// file. If all disks are here, any other log was never created, or had acknowledged nothing.
 	limits map[protocol.TopicPartition]int64
 	// lostOtherwise has the logs that this reboot cannot have removed: they had synced records, or were damaged before.
 	lostOtherwise map[protocol.TopicPartition]bool

@@ -30,7 +30,8 @@ type generation struct {
 	mu     sync.Mutex // held while the file is written; guards the fields below
 	id     string
 	number int64
-	// highWatermarks is the serial of their checkpoint at the last write. While it stays, no record is committed.
+	// highWatermarks is the serial (a version number) that the checkpoint file of high watermarks had at the last write. While that
+	// serial stays the same, the file shows no newly committed record.
 	highWatermarks uint32
 }
 

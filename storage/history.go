@@ -11,7 +11,8 @@ import (
 // History says which releases have loaded the logs of a broker. It lasts until this broker loads them.
 type History int
 
-// The file of doubts shows a history, because each release from format 10 on writes it before any checkpoint or new log.
+// A "format" is the numbered version of what a release stores. The file of doubts shows the history, because each release from format
+// 10 on writes it before any checkpoint or new log.
 const (
 	NeverLoaded    History = iota // the directories are new
 	BeforeFormat10                // only Kafka, or releases without the file of doubts

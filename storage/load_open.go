@@ -14,7 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// This file opens the logs in parallel.
+// This file opens the logs in parallel. Each job is one partition's directory. Its cost is the number of bytes that its recovery must
+// read.
 
 const (
 	// recoveryWorkers is how many logs are recovered at a time. Recovering a short log mostly waits for an

@@ -126,7 +126,7 @@ func (m *Move) deleteOld() error {
 // full. If that disk fails now, the old log stays on the source disk, and the next start finds it.
 func (m *Move) Complete() error {
 	defer m.switching.releaseClaim()
-	m.to.checkFlushInterval()
+	m.to.checkFlushInterval() // wakes the flusher if the log has a short flush.ms
 	m.from.dir.forget(m.from) // removes the old log from the source's checkpoint files
 	err := m.syncNewLog()
 	if err == nil { // until now, a power failure could bring the old log back

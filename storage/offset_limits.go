@@ -26,7 +26,8 @@ const (
 	// idleBeforeNoLimit is the time without an append after which a log is synced, and needs no limit. A power failure then
 	// provably costs it nothing. But its next record waits for a write of the file.
 	idleBeforeNoLimit = 4 * time.Minute
-	minSpareLines     = 1000
+	// minSpareLines is the least value of offsetLimits.spareLines after a rewrite.
+	minSpareLines = 1000
 )
 
 // offsetLimits stores the offset limits of one directory's logs. It implements commitlog.LimitStore.

@@ -18,8 +18,8 @@ type partitionLog struct {
 	log *commitlog.Log
 
 	// Guarded by dir.checkpoints.mu.
-	savedOffsets [checkpointKinds]int64
-	removed      bool
+	savedOffsets [checkpointKinds]int64 // the entries in the checkpoint files, or noEntry
+	removed      bool                   // the next write of these files leaves the log out
 
 	inUse atomic.Bool // the store's table of partitions has this log as the current one for tp
 

@@ -24,11 +24,11 @@ type Scrubber struct {
 }
 
 const (
-	// A check is overdue if none was complete for this many periods.
+	// A check is overdue if none was complete for this many periods (config.Scrub.Period).
 	overduePeriods = 2
 	// overdueGrace is the time after the broker's start in which no check is overdue, because a stopped broker could not check.
 	overdueGrace = time.Hour
-	// scrubStopPatience is how long a stop waits for a step. A read of a disk that hangs may never return.
+	// scrubStopPatience is how long a stop waits for the scrubber. A read of a disk that hangs may never return.
 	scrubStopPatience = time.Second
 )
 

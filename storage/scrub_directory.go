@@ -18,7 +18,7 @@ const (
 	minScrubRate = 1 << 20
 	// minScrubCost is how many bytes a step counts at least. Opening the files of a tiny log costs about as much as reading these.
 	minScrubCost = 256 << 10
-	// scrubUpkeepInterval is how often a running job saves its place, and the pass adapts its rate to the size of the logs.
+	// scrubUpkeepInterval is how often a running job saves its progress, and the pass adapts its rate to the size of the logs.
 	scrubUpkeepInterval = 5 * time.Minute
 	// scrubRetryDelay is the wait after an error, and while the disk hangs.
 	scrubRetryDelay = 5 * time.Second
@@ -77,7 +77,7 @@ func (s *directoryScrubber) run(ctx context.Context) {
 	}
 }
 
-// work does at most one step, and returns the pause after it.
+// work does at most one step, which checks some bytes of one log, and returns the pause after it.
 func (s *directoryScrubber) work() (pause time.Duration) {
 	settings := s.settings()
 	if !isOn(settings) {
@@ -112,7 +112,7 @@ func (s *directoryScrubber) openPass(period time.Duration) (untilDue time.Durati
 	return 0
 }
 
-// upkeep saves the place, and measures the logs.
+// upkeep saves how far the job has come, and measures the logs for passRate.
 func (s *directoryScrubber) upkeep() {
 	s.lastUpkeep = time.Now()
 	s.dir.scrubFile.saveSoon()

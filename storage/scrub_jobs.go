@@ -9,15 +9,14 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
-// A job is one walk of the scrubber through logs of a directory. The "pass" is the periodic job for all logs. A "request" is a job
-// for one topic that an operator has started.
+// This file keeps the progress of the scrubber's jobs.
 
 const (
 	maxScrubRequests = 1000           // of one directory; ended ones make room for new ones
 	requestMemory    = 24 * time.Hour // how long an ended request is shown
 )
 
-// scrubJob is a job with its place. The mutex of its scrubJobs guards it.
+// scrubJob is a job with its progress. The mutex of its scrubJobs guards it.
 type scrubJob struct {
 	replicastatus.Scrub
 	// The job has checked all logs before Log, and that one up to Offset.

@@ -50,7 +50,7 @@ func (f *watchedFile) reserveFloor() (floor int64, mayUse bool) {
 // holdsRecords reports whether a file has records. Only such files are large enough to use up the reserve. They are:
 //   - a segment's log file,
 //   - the file that compaction writes to replace it (.cleaned),
-//   - an unfinished copy of records that are set aside.
+//   - an unfinished file of records that are set aside.
 func holdsRecords(name string) bool {
 	return filepath.Ext(strings.TrimSuffix(name, ".cleaned")) == ".log" || strings.HasSuffix(name, asideSuffix+unfinishedSuffix)
 }

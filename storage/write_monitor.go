@@ -32,7 +32,7 @@ type writeMonitor struct {
 	stalled atomic.Bool
 
 	// Used by update only.
-	lastEnded       int64
+	lastEnded       int64     // the number of ended operations at the previous call
 	noProgressSince time.Time // since when operations are pending and none has ended; zero: none is pending
 	lastHung        time.Time // when the directory last hung
 	lastSlowLog     time.Time

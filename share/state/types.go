@@ -142,7 +142,7 @@ func (s Summary) Lag(end int64, gaps record.Gaps) int64 {
 func (s Summary) mayCountGap(gaps record.Gaps) bool {
 	for _, g := range gaps {
 		if g.To > s.StartOffset {
-			firstBatch := min(g.To-g.From-1, record.GuessedGapOffsets) // the least size of the gap's first batch; its last offset may have its own
+			firstBatch := min(g.To-g.From-1, record.GuessedGapOffsets) // the least size of the gap's first batch; the gap's last offset may be in another batch
 			return g.From < s.StartOffset || int64(s.CompleteCount) >= firstBatch
 		}
 	}

@@ -8,10 +8,10 @@
 // other. The work is only renaming, because the files are removed later. A disk that hangs
 // delays neither retention nor compaction on other disks.
 //
-// Compaction is for topics with cleanup.policy=compact. It keeps only the newest record of each key. It takes the log with the
-// largest dirty ratio first, and replaces its segments with smaller ones. The part of a log that was compacted before is clean,
-// and the rest is dirty. The cleaned offset is the border between them, and the dirty ratio is the share of the dirty bytes. A
-// thread is a goroutine, as counted by log.cleaner.threads.
+// Compaction is for topics with cleanup.policy=compact. It keeps only the newest record of each key. It takes the log with the largest
+// dirty ratio first, and replaces its segments with smaller ones. The part of a log that was compacted before is clean, and the rest is
+// dirty. The cleaned offset is the border between them, and the dirty ratio is the share of the dirty bytes. A pass is one compaction
+// of one log, or one run of retention. A thread is a goroutine, as counted by log.cleaner.threads.
 //
 // A compacted segment ends at the same offset as the segments that it replaces. If their last
 // records were removed, an empty batch keeps that offset. So a log cannot lose its end, recovery

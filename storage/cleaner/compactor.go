@@ -21,7 +21,7 @@ import (
 // take the same one. mu guards the fields below it. It is not held while a log is read, because
 // Status must not wait for a disk.
 type compactor struct {
-	rate budget.Rate
+	rate budget.Rate // limits the bytes per second of all threads
 	// For metrics: threadWaits counts the logs that have waited for a thread, and fullKeys the compactions whose keys did not all
 	// fit into memory.
 	threadWaits, fullKeys budget.Shortages

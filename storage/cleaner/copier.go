@@ -16,8 +16,8 @@ import (
 //
 // The method copyBatch gets each batch, and appends what stays of it to the buffer c.out. The method flush writes that buffer.
 type copier struct {
-	*pass
-	txns *transactions // tracks the transactions of the batches so far
+	*pass               // has the log, the key map and the buffers
+	txns  *transactions // tracks the transactions of the batches so far
 	// The old (legacy) message formats cannot store when a tombstone expires. Their tombstones are removed if their segment was last
 	// written before legacyHorizon.
 	legacyHorizon time.Time

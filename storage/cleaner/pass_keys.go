@@ -8,7 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// The first half of a compaction reads the dirty part of the log, and fills p.keys.
+// The first half of a compaction reads the dirty part of the log, and fills p.keys, the map from each key to its newest offset.
 
 // buildKeyMap adds the dirty part of the log to the map. It ends at p.limit, or before the
 // first record that does not fit.

@@ -9,8 +9,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// This file plans the compaction of a log. Only sealed segments are compacted.
+// This file plans the compaction of a log. Only sealed segments, that is all but the active one, are compacted.
 
+// candidate is a log that may be compacted.
 type candidate struct {
 	log *commitlog.Log
 	// firstDirty is the first offset that was never compacted. limit is the base offset of the

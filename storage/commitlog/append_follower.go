@@ -65,7 +65,8 @@ func (w Writer) AppendAsFollower(batches []byte, leaderEpoch int32) (AppendInfo,
 	if hasHigherEpoch {
 		l.Metadata.dropEmptyEpoch(end)
 	}
-	// A recovery must believe the epoch of the last batch. The leader's next batch is the first that can contradict it.
+	// The recovery cannot check the epoch of the last batch, which may be damaged. If the log has not grown since, the leader's next
+	// batch is the first that can show that.
 	if hasHigherEpoch && span.firstEpoch >= 0 && end == l.Reader.loadedEnd.Load() {
 		l.Checker().distrustEpochsAbove(span.firstEpoch)
 	}

@@ -72,8 +72,8 @@ func (a *appender) rollForTransfer(r *Range, sourceSegmentEnd int64) error {
 	if !needsRoll {
 		return nil
 	}
-	// A segment stores offsets as 32-bit distances from its base offset, which fits tests. Compaction can leave a larger gap than
-	// that between the target's end and r. The new segment then begins after the gap.
+	// A segment stores offsets as 32-bit distances from its base offset, and the function fits tests that. Compaction can leave a
+	// larger hole than that between the target's end and r. The new segment then begins after the hole.
 	newBase := a.offsets.end.Load()
 	if !fits(newBase, lastOffset) {
 		newBase = r.BaseOffset
@@ -135,7 +135,7 @@ func (a *appender) noteTransferred(s *segment, file vfs.File, from, to int64) (e
 		end = h.position + h.size
 	}
 	if hasHole {
-		if err := a.dir.noteHoles(last + 1); err != nil && !vfs.IsNoSpace(err) { // a recovery would only fetch a batch again
+		if err := a.dir.noteHoles(last + 1); err != nil && !vfs.IsNoSpace(err) { // without the note, a recovery at worst drops a batch, which is fetched again
 			return end, a.status.fail("copying", err)
 		}
 	}

@@ -8,7 +8,7 @@ type Cursor struct {
 	segment          *segment
 	offset, position int64 // the next offset to read, and where its batch begins in the segment's file
 
-	// The batches up to the position verifiedEnd have passed a check at the time verifiedAt, which counts from clockBegan.
+	// The batches up to the position verifiedEnd have passed a check for damage at the time verifiedAt, which counts from clockBegan.
 	verifiedEnd int64
 	verifiedAt  time.Duration
 }

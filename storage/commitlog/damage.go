@@ -43,7 +43,7 @@ type damage struct {
 	// isLacking means that a repair has found the offsets on no replica. The list always takes such damage, because an operator can
 	// give up only what is listed.
 	isLacking    bool
-	unrepairable bool
+	unrepairable bool // no replica has the records intact
 	detail       string
 }
 

@@ -95,9 +95,9 @@ func (d *logDir) String() string { return d.join("") }
 type listing struct {
 	files                 []diskFile // the files whose names begin with an offset, such as segments and indexes
 	hasTopicID, hasEpochs bool
-	damaged               bool
-	tiered                bool
-	endUnknown            bool
+	damaged               bool // damageFile exists
+	tiered                bool // tieredFile exists
+	endUnknown            bool // unknownEndFile exists
 }
 
 // list lists the directory, and creates it if it is missing. It removes the temporary files that a crash has left.

@@ -26,14 +26,16 @@
 // truncation removes them. An offset numbers a record, and a position is a byte in a segment's file.
 // A log's base offset is where its first local segment begins.
 //
-// Package storage defines the words of log directories, package tiering those of uploads, and package mirror those of mirrors.
+// Package storage defines the words of log directories, package tiering those of uploads, and package mirror those of mirrors. Two are
+// frequent here. The "reserve" is disk space that is held back for a full disk, and the [Priority] of an append says how much of it the
+// append may use. Records are "set aside" if a truncation saves them in a file for the operator.
 //
 // # Parts
 //
-// A [Log] appends, truncates, closes and reports its offsets. Its parts do the rest: [Reader],
-// [Metadata], [Producers], [Flusher], [Limit], [Tier], [Retention], [Compactor] and [Checker]. [Open] loads a log and
-// recovers it after a crash. A [Transfer] moves it to another directory while it is in use. All logs
-// of a broker share one [FileCache].
+// A [Log] appends, truncates, closes and reports its offsets. Its parts do the rest: [Reader], [Metadata], [Producers], [Flusher],
+// [Limit], [Tier], [Retention], [Compactor] and [Checker]. [Open] loads a log and recovers it after a crash. The parts share a core,
+// with the locks mu and syncMu. An error from its status.fail stops the log for good, whereas one from status.storageError fails only
+// that call. A [Transfer] moves a log to another directory while it is in use. All logs of a broker share one [FileCache].
 //
 // # Tiered storage
 //
@@ -45,7 +47,8 @@
 // # Damage
 //
 // A disk can return wrong bytes. A "verifier" checks the batches of a segment for all who pass them on: reads, compaction, uploads,
-// moves, the recovery and [Checker.Scrub]. Only the newest records go out unchecked, because they come from memory. A "hole" is a range of
+// moves, the recovery and [Checker.Scrub]. It reads through a "view", a segment that is opened for a check, and returns "pieces": each
+// is a batch or a range of damage. Only the newest records go out unchecked, because they come from memory. A "hole" is a range of
 // offsets without a batch, as compaction leaves them. What a check finds enters the log's list of damage, and [Log.Repair] ends it.
 // docs/design/damage.md has the reasons.
 //

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 )
 
+// epochStart is a leader epoch and its first offset.
 type epochStart struct {
 	epoch  int32
 	offset int64

@@ -57,9 +57,9 @@ func (v *view) pieceAt(offset int64) (piece, error) {
 	return p, err
 }
 
-// DistrustEpochsAbove takes the partition's current leader epoch. No batch can have a later one. If only the log's last batch has, a
-// recovery has believed a damaged header. That epoch then leaves the list, and the batch counts as damaged. If only the list
-// has it, the batch is right.
+// DistrustEpochsAbove takes the partition's current leader epoch. No batch can have a later one. If only the log's last batch has one,
+// a recovery has believed a damaged header. That epoch then leaves the list, and the batch counts as damaged. If only the list has the
+// later epoch, the list is corrected to fit the batch.
 func (c Checker) DistrustEpochsAbove(current int32) {
 	if !c.epochs.hasEpochOrLater(current + 1) {
 		return
@@ -132,7 +132,7 @@ func (c Checker) rebuildEpochs() error {
 type epochSearch struct {
 	*core
 	changes  []epochChange // in ascending order
-	descends bool
+	descends bool          // a later batch has a lower epoch
 }
 
 // epochChange has the first batch of a leader epoch, and the batch before it.

@@ -157,7 +157,7 @@ func closeAll(files []vfs.File) {
 func (c *FileCache) add(f *cachedFile) {
 	c.mu.Lock()
 	if f.slot == evicted {
-		c.reopened.CountRefusal()
+		c.reopened.CountRefusal() // the metrics show a reopened file as a refusal
 	}
 	c.ring.add(f)
 	c.mu.Unlock()

@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// A hole before a log's last batch is suspect after a crash: no later batch confirms its base offset. But a log that gets the
-// batches of a compacted one gets true holes. So it first stores how far they reach.
+// A hole before a log's last batch is suspect after a crash: no later batch confirms its base offset. But a log that gets the batches
+// of a compacted one gets true holes. So before such an append, the log stores how far its holes reach.
 
 // noteHoles durably stores that batches below an offset may follow a hole. The caller holds mu.
 func (d *logDir) noteHoles(below int64) error {

@@ -6,7 +6,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// This file removes entries from an offset index or a time index. Each removal also drops x.firsts, the cache of the searches.
+// This file removes entries from an offset index or a time index. The newest entries are in memory, in x.tail. Each removal also drops
+// x.firsts, the cache of the searches.
 
 // lockForRemoval waits for all searches, and takes mu. It returns the function that undoes this.
 func (x *indexFile) lockForRemoval() (unlock func()) {

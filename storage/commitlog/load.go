@@ -47,7 +47,7 @@ func (ld *loader) load() error {
 	if err := ld.dropAllSegmentsIfUnusable(); err != nil {
 		return err
 	}
-	if err := ld.loadUnknownEnd(found.endUnknown); err != nil {
+	if err := ld.loadUnknownEnd(found.endUnknown); err != nil { // see Tier.EndUnknown
 		return err
 	}
 	ld.recoveredOrReplaced = len(ld.toRecover) > 0 // toRecover still lists the segments that have just been recovered

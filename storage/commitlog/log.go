@@ -44,7 +44,7 @@ type Log struct {
 
 	core
 	disk     Disk
-	aside    Aside
+	aside    Aside                    // may be nil
 	transfer atomic.Pointer[Transfer] // the running Transfer of this log, or nil
 }
 

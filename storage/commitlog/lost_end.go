@@ -55,7 +55,7 @@ func (ld *loader) emptySegmentsHideLoss(list []*segment, firstEmpty int) (bool, 
 	if list[pointIndex].base < point {
 		return true, nil
 	}
-	// Look at the files. A gap in the offsets would prove nothing, because compaction leaves gaps too.
+	// Look at the files. A hole would prove nothing, because compaction leaves holes too.
 	lastWithData := firstEmpty - 1
 	for _, s := range list[lastWithData:pointIndex] {
 		short, err := s.isShort()

@@ -78,10 +78,10 @@ func (o *Options) lostNothing() bool { return o.Clean || o.KeptWrites }
 type Disk interface {
 	// Path returns the directory's path.
 	Path() string
-	// Hangs reports whether the directory hangs. Code that also serves other logs should then not wait for a log in this
-	// directory.
+	// Hangs reports whether writes are pending, and none has completed for a while. Code that also serves other logs should then not
+	// wait for a log in this directory.
 	Hangs() bool
-	// Stalled reports whether the directory is stalled.
+	// Stalled reports whether the directory has hung for so long that other brokers should lead.
 	Stalled() bool
 	// BeginAppend is called before an append of a client's records, and EndAppend after it.
 	// BeginAppend returns an error if too many bytes already wait for the disk, because waiting

@@ -7,7 +7,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
 
-// HasUnsettledGap reports whether the log's last gap is unsettled (see producerstate.Gap). It never waits for an append.
+// HasUnsettledGap reports whether the log's last gap is unsettled: transactions may have lost records or markers in it (see
+// producerstate.Gap). It never waits for an append.
 func (p *Producers) HasUnsettledGap() bool { return p.unsettledGap.Load() }
 
 // Transactional returns the log's last gap, and copies of the producers that have a marker or an open transaction.

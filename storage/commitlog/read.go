@@ -18,15 +18,15 @@ import (
 type Reader struct {
 	*core
 
-	tail   tail
-	newest newest
+	tail   tail   // remembers the positions of the newest batches
+	newest newest // knows which records need no check for damage
 	// loadedEnd is the end offset at which the log was loaded. This process has built the transaction indexes for the records from there on.
 	loadedEnd atomic.Int64
 }
 
 // Read returns consecutive batches of one segment, so more batches may follow. The caller must release the range.
 //
-//   - It begins with the batch that contains the offset from, or with the next batch if there is a gap.
+//   - It begins with the batch that contains the offset from, or with the next batch if there is a hole.
 //   - It returns only batches that are completely below upTo, for example the high watermark. If there are none, the range
 //     is empty.
 //   - It returns at most maxBytes, so the last batch may be incomplete. If not even the first batch fits, Read returns nothing
@@ -154,7 +154,7 @@ func (rd *Reader) locate(s *segment, offset, endPosition int64) (batchLocation, 
 	return rd.searchNewest(s, offset, endPosition)
 }
 
-// errUnconfirmed sends a read of the newest records to the check.
+// errUnconfirmed makes Reader.read repeat a read of the newest records with a check for damage.
 var errUnconfirmed = fmt.Errorf("the headers do not lead to the offset: %w", kerr.CorruptMessage)
 
 // searchNewest is locate without the caches. Its way leads through older headers, which may be damaged. So each must continue the one

@@ -8,9 +8,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// Gaps returns the gaps of AppendGap that end after the offset from. A gap includes a record.SyncPoint that follows it directly.
-// Gaps misses those that compaction has dropped, or that are only in tiered storage. A gap begins a leader epoch, so Gaps reads about
-// one header for each epoch from that offset on. Errors are those of Reader.Read.
+// Gaps returns the gaps of AppendGap that end after the offset from. A gap includes a record.SyncPoint, another kind of empty batch,
+// that follows it directly. Gaps misses those that compaction has dropped, or that are only in tiered storage. A gap begins a leader
+// epoch, so Gaps reads about one header for each epoch from that offset on. Errors are those of Reader.Read.
 func (l *Log) Gaps(from int64) (gaps record.Gaps, err error) {
 	epochs, end := l.Metadata.epochsAndEnd()
 	from = max(from, l.StartOffset())

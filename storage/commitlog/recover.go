@@ -142,8 +142,8 @@ func (rc *recovery) checkLastEpoch(s *segment, last header) error {
 
 // hasGapBefore reports whether records were lost before s, because s does not begin at end, where the previous segment ends.
 //
-// Compaction leaves such gaps too, and they do not count. In a compacted topic a gap is never a loss, because such a topic makes each
-// segment durable before it creates the next one. A topic that was compacted in the past may have gaps below the cleaned offset.
+// Compaction leaves such holes too, and they do not count. In a compacted topic a hole is never a loss, because such a topic makes each
+// segment durable before it creates the next one. A topic that was compacted in the past may have holes below the cleaned offset.
 func (rc *recovery) hasGapBefore(s *segment, end int64) bool {
 	o := rc.options
 	gapIsNormal := s.base > end && (o.Config.Compact || s.base <= o.CleanedOffset)
@@ -160,7 +160,7 @@ func (rc *recovery) indexedBeforeHole(s *segment) int64 {
 	return indexed
 }
 
-// noteMissingEnd reports a segment that ends before the next one begins, although the last stop has cost it nothing.
+// noteMissingEnd reports a segment that ends before the next one begins, although the last stop cannot have lost these records.
 func (rc *recovery) noteMissingEnd(s *segment, next int64, kind damageKind) {
 	d := s.missingEnd(rc.offsets.end.Load(), next)
 	d.Kind = kind

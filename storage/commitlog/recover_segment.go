@@ -182,8 +182,8 @@ func (rc *recovery) confirmsLastBatch(h header, due int64) bool {
 	return rc.following.base <= rc.durableBelow() || !rc.hasGapBefore(rc.following, due)
 }
 
-// noteLostEnd is called before a segment is truncated at a damaged piece. If the last stop does not explain the damage, the replica
-// may have acknowledged these records. Their bytes are then set aside, and the log counts as short.
+// noteLostEnd is called before a segment is truncated at a damaged piece. If the last stop does not explain the damage, the replica may
+// have acknowledged these records. Their bytes are then set aside, and Log.LostBelow reports the loss.
 func (rc *recovery) noteLostEnd(v *view, end piece) error {
 	d := end.damage
 	if d.From == v.limit { // the bytes follow the segment's last offset

@@ -91,8 +91,8 @@ type repair struct {
 	lastEpoch int32                // the leader epoch of the last batch that was written, also in an earlier segment
 	// contradicts means that the list of leader epochs disagrees with a batch that was written.
 	contradicts bool
-	// diverges means that another replica has a batch with the listed epoch that reaches past a segment. So that segment has other
-	// records than the list says.
+	// diverges means that another replica has a batch that fits the list of leader epochs, but reaches past the end of a segment here.
+	// So that segment has other records than the list says.
 	diverges bool
 
 	// These fields are for the report.
@@ -105,7 +105,7 @@ type repair struct {
 
 func (r *repair) run() error {
 	l := r.log
-	// A segment can have a gigabyte, so first make sure that its known damage can be replaced.
+	// A segment can have a gigabyte, so first make sure that its known damage can be replaced. This "rehearsal" writes nothing.
 	found := map[*segment][]piece{}
 	for _, s := range r.segments {
 		var err error
@@ -150,7 +150,7 @@ func (r *repair) has(d damage) bool {
 	return hasSegmentAt(r.segments, d.Segment)
 }
 
-// rehearse copies the known damage of a segment without writing it, and returns the damaged pieces.
+// rehearse fetches replacements for the known damage of a segment without writing them, and returns the damaged pieces.
 func (r *repair) rehearse(s *segment) (found []piece, err error) {
 	for _, d := range r.log.knownDamage() {
 		if d.Segment != s.base || d.From == d.To {

@@ -15,11 +15,12 @@ import (
 // repairStep is how many bytes a repair collects for one write.
 const repairStep = 1 << 20
 
-// rebuilder writes the batches of a damaged segment to its replacement. It takes each from the segment or from another replica.
+// rebuilder writes the batches of a damaged segment to its replacement. It takes each from the segment or from another replica. A
+// "contradicted" batch has the right checksum, but disagrees with another file, such as the list of leader epochs.
 type rebuilder struct {
 	view
 	repair   *repair
-	to       *Replacement // nil in a rehearsal
+	to       *Replacement // nil in a "rehearsal", which only tests whether the damage can be replaced
 	modified time.Time    // when the old file was last written
 
 	// prefersReplicas means that the log is compacted, so its own batches are only the last resort.
@@ -141,7 +142,7 @@ func (rb *rebuilder) replaceDamage(p piece, end int64) error {
 	rb.epochAfter = after.epoch
 	for rb.next < min(d.To, end) {
 		err := rb.fetchFromReplica(end, d.Kind == contradiction || rb.mayHaveHoles(rb.segment))
-		// A leader with a contradiction may serve no follower. They would never learn that these offsets are committed.
+		// A leader with a contradiction may serve no follower. The followers would then never learn that these offsets are committed.
 		knowsNoBetter := errors.Is(err, ErrUnrepairable) || errors.Is(err, ErrNotCommitted)
 		switch {
 		case knowsNoBetter && d.Kind == contradiction && rb.next <= begin:
@@ -181,7 +182,7 @@ func (rb *rebuilder) addOwn(batches *verifier, p piece) error {
 }
 
 // epochOfContradicted returns the leader epoch for the verifier's last batch, which no replica can replace. Epochs ascend. So the list
-// is right if the batch does not fit between its neighbours, and wrong if the batch before has a later epoch.
+// of epochs is right if the batch does not fit between its neighbours, and wrong if the batch before has a later epoch.
 func (rb *rebuilder) epochOfContradicted(batches *verifier, h header) (int32, error) {
 	after, hasAfter, err := batches.peek()
 	if err != nil {

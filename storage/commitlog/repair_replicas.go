@@ -29,8 +29,9 @@ var (
 
 // fetchFromReplica fetches some batches from rb.next on, and below the offset end. The error may be ErrUnrepairable.
 //
-// The same offset with the same leader epoch is the same record, so the batches must have the epochs of this log's list. If the list
-// itself is in question, or may lack epochs that compaction has emptied, the word of a replica in sync is enough (trustsInSync).
+// The same offset with the same leader epoch is the same record, so the batches must have the epochs of this log's list of leader
+// epochs. If the list itself is in question, or may lack epochs that compaction has emptied, the word of a replica in sync is enough
+// (trustsInSync).
 func (rb *rebuilder) fetchFromReplica(end int64, trustsInSync bool) error {
 	offer, err := rb.findOffer(rb.next, end, trustsInSync)
 	if err != nil {

@@ -28,7 +28,7 @@ func (rb *rebuilder) skip(d damage, end int64) error {
 		rb.next = to
 		return nil
 	}
-	if rb.to == nil {
+	if rb.to == nil { // this repair only tests what can be replaced, and writes nothing
 		rb.next = to
 		return nil
 	}
@@ -59,7 +59,7 @@ func (rb *rebuilder) skip(d damage, end int64) error {
 	return nil
 }
 
-// findEndOfLoss returns the first offset after from that a replica has, or end. It doubles its steps, and then halves them.
+// findEndOfLoss returns the first offset after from that a replica has, or end. It searches with growing steps, and then by bisection.
 func (rb *rebuilder) findEndOfLoss(from, end int64) (int64, error) {
 	lost, found := from, end
 	for step := int64(1); lost+1 < found; step *= 2 {
@@ -119,9 +119,10 @@ func (rb *rebuilder) lostMarkers(from, to int64) (map[int64]record.Batch, error)
 	return markers, nil
 }
 
-// dropEndingLater removes the transactions that need no marker before an offset: a later marker commits them, or they are still open
-// at the end of the segment. If nothing shows which are open there, it removes all. A marker after the offset in nextAborted belongs
-// to a later transaction. It can be the first one that is intact.
+// dropEndingLater removes the transactions that need no marker before an offset: a later marker commits them, or they are still open at
+// the end of the segment. If nothing shows which are open there, it removes all. nextAborted says for each producer where its next
+// aborted transaction begins. A marker after that offset belongs to a later transaction, even if it is the producer's first intact
+// marker.
 func (rb *rebuilder) dropEndingLater(open map[int64]producerstate.Producer, nextAborted map[int64]int64, from int64) error {
 	if len(open) == 0 {
 		return nil

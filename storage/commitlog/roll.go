@@ -12,11 +12,11 @@ func (a *appender) rollIfNeeded(n int, span batchRange) error {
 	if !roll {
 		return nil
 	}
-	// The new segment begins at the end of the log, even if the first batch comes after a gap
-	// that compaction left in the leader's log. So segments have no gaps between them, and
-	// recovery can detect a missing one.
+	// The new segment begins at the end of the log, even if the first batch comes after a hole that compaction left in the leader's
+	// log. So segments have no holes between them, and recovery can detect a missing one.
 	base := a.offsets.end.Load()
-	// The exception is a huge gap. A segment stores its offsets as 32-bit distances from its base, and fits checks that range.
+	// The exception is a huge hole. A segment stores its offsets as 32-bit distances from its base, and the function fits checks that
+	// range.
 	if !fits(base, span.last) {
 		base = span.first
 	}
@@ -69,7 +69,7 @@ func (a *appender) shouldRoll(n int, span batchRange) (bool, error) {
 // syncs it at once, because recovery after a crash would not notice its loss:
 //
 //   - The recovery point is already at the new base offset. Recovery begins there, and would not check the old segment.
-//   - The topic is compacted. Gaps between its segments are normal, so the lost end of a segment would look like such a gap.
+//   - The topic is compacted. Holes between its segments are normal, so the lost end of a segment would look like such a hole.
 //
 // If the disk is full, the old segment stays the active one.
 func (a *appender) roll(base int64) (err error) {

@@ -11,7 +11,7 @@ type Checker struct {
 	metadata *Metadata
 }
 
-// Checker returns the log's checker. As a field, it would push every log into a larger size class.
+// Checker returns the log's checker. It is no field of Log, because every log would then take more memory.
 func (l *Log) Checker() Checker { return Checker{core: &l.core, metadata: &l.Metadata} }
 
 // ScrubStep is the result of Checker.Scrub.
@@ -63,7 +63,7 @@ func (c Checker) scrubSegment(s *segment, from, maxBytes int64) (ScrubStep, erro
 }
 
 // scrub checks the offsets [from, upTo), and reports what it finds. At the beginning and the end of the segment, it also checks what
-// concerns the whole segment. After each piece it calls goOn with the next offset and the piece's size. That ends it with false.
+// concerns the whole segment. After each piece it calls goOn with the next offset and the piece's size. It ends if goOn returns false.
 func (v *view) scrub(from, upTo int64, goOn func(next, bytes int64) bool) error {
 	if from <= v.segment.base {
 		if err := v.reportIfAny(v.checkIndexOrder()); err != nil {

@@ -121,7 +121,8 @@ func (r *BatchReader) Next() (b record.Batch, lastOffset int64, err error) {
 	case err != nil:
 		return nil, 0, r.sealed.failed(err)
 	}
-	// The caller relies on the aborted transactions that it has asked for. Their index was not checked then if it listed none.
+	// The caller relies on the aborted transactions that it has asked for. An index that listed none was not checked then, so ask again
+	// now.
 	if s := r.sealed; !r.hasTxns && p.isTransactional() {
 		r.hasTxns = true
 		s.segment.noteTransactional(p)

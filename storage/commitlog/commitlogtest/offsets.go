@@ -12,7 +12,8 @@ import (
 // meanwhile.
 func CheckOffsets(l *commitlog.Log) error {
 	end := l.EndOffset()
-	// Each chain lists offsets that must be in ascending order.
+	// Each chain lists offsets that must be in ascending order. base is the first offset of the oldest segment, and local start the
+	// first one that can be read from the disk. The records below synced are durable, and those below cleaned are compacted.
 	chains := []struct {
 		names   string
 		offsets []int64
