@@ -6,8 +6,10 @@
 //   - A tiered topic keeps its older records in remote storage, the store. Its objects are in a bucket: one of S3, or a folder.
 //   - An upload is one attempt to put a segment into the store. Its result is a remote segment, which is finished
 //     (CopyFinished) once all its objects are stored.
-//   - A partition's table lists its remote segments. The catalog builds the tables from the topic __remote_log_metadata.
-//   - A log's lineage says which leader epoch wrote which offsets. A log lacks epochs if its lineage begins above its start offset.
+//   - A segment is sealed once the log has rolled to the next one. A partition's table lists its remote segments. The catalog builds
+//     the tables from the topic __remote_log_metadata.
+//   - A log's lineage says which leader epoch wrote which offsets. A log lacks epochs if its lineage begins above its start offset. A
+//     leader's log is lost if the broker has none of it left, and short if only its end is missing.
 //
 // Package mirror defines the words of mirrors.
 //
@@ -21,7 +23,8 @@
 //     first makes the log continue after the records in the store (lost_log.go, short_log.go).
 //  2. It uploads the sealed segments below the last stable offset (uploader.go). It slows down while producers need the broker
 //     (pacer.go).
-//  3. It raises the log start offset for retention, and deletes the remote segments below it (expire.go).
+//  3. It raises the log start offset for retention, and deletes the remote segments below it (expire.go). The type round holds the log
+//     and the table for these steps.
 //
 // One goroutine does all three steps, so retention never acts on a table that is not loaded.
 //

@@ -30,6 +30,7 @@ func (e *expirer) run(ctx context.Context, r *round, except *remote.Segment) (mo
 	if err := r.raiseStart(start, "retention"); err != nil {
 		return false, err
 	}
+	// A segment whose upload was abandoned is deleted twice. r.lateUploads holds it back until the second deletion is due.
 	r.lateUploads.prune(r.table)
 	obsolete := slices.DeleteFunc(r.table.Obsolete(describeLog(r), limits), func(s *remote.Segment) bool {
 		return (except != nil && s.ID == except.ID) || r.lateUploads.waits(s)

@@ -58,8 +58,9 @@ func segmentBefore(table *remote.Table, offset int64, limit int32) (best *remote
 	return best, bestEpoch
 }
 
-// correctEpochs replaces the epochs of the records that are no longer on the disk, if the epochs of a remote segment close the
-// table's first gap. No batch on the disk can show that this part of the lineage is damaged.
+// correctEpochs mends the lineage of the records that are no longer on the disk, where no local batch can reveal damage. Wrong epochs
+// look like a gap: offsets for which the table has no matching segment. If the epochs that a remote segment has stored close the first
+// gap, they replace the log's.
 func correctEpochs(ctx context.Context, r *round) error {
 	if r.log.Tier.LacksEpochs() {
 		return nil
@@ -73,8 +74,8 @@ func correctEpochs(ctx context.Context, r *round) error {
 	if atGap, _ := segmentBefore(r.table, gap+1, math.MaxInt32); atGap == nil { // no epoch can close this gap
 		return nil
 	}
-	lineage.End = math.MaxInt64 // the disk may have no record
-	listed, _ := lineage.EpochAt(localStart - 1)
+	lineage.End = math.MaxInt64                  // so that EpochAt(localStart) works even if the disk has no record
+	listed, _ := lineage.EpochAt(localStart - 1) // the epoch that the log assumes for the last record before its local ones
 	limit, _ := lineage.EpochAt(localStart)
 	s, epoch := segmentBefore(r.table, localStart, limit)
 	if s == nil || epoch < listed { // an unclean election may have removed the records of s

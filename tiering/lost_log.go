@@ -31,7 +31,7 @@ import (
 // of every segment.
 const refusalPause = 30 * time.Second
 
-// continuer continues a lost log (see commitlog.Tier.EndUnknown). It remembers a refusal from one round to the next.
+// continuer continues a lost log. It remembers a refusal from one round to the next.
 type continuer struct {
 	refusal   error // why checkStoredEnd has rejected the result of the last search, or nil
 	refusedAt time.Time

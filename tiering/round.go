@@ -29,7 +29,7 @@ type round struct {
 	table        *remote.Table
 	segmentStore *segmentStore
 	replicas     *replica.Replicas
-	lateUploads  lateUploads
+	lateUploads  lateUploads // abandoned uploads that the store may still complete, and that must then be deleted again
 	// applyRetentionDuring calls wait and returns its error. It keeps applying retention meanwhile, because an upload can
 	// wait for hours until the limits on concurrent uploads and on their rate let it start.
 	applyRetentionDuring func(ctx context.Context, wait func(context.Context) error) error

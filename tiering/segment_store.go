@@ -40,9 +40,9 @@ type segmentStore struct {
 
 	electionWait time.Duration // Config.ElectionWait
 
-	uploaders, expirers, searches *budget.Slots // limit the concurrent uploads, deletions and searches of the store
-	quota                         *uploadQuota
-	producers                     *pacing.Producers
+	uploaders, expirers, searches *budget.Slots     // limit the concurrent uploads, deletions and searches of the store
+	quota                         *uploadQuota      // limits the rate of uploads
+	producers                     *pacing.Producers // slows uploads down while producers are active
 	stats                         *stats
 }
 
@@ -112,7 +112,7 @@ func (s *segmentStore) delete(ctx context.Context, table *remote.Table, segments
 	}
 	deleted, err := s.deleteObjects(ctx, current) // after an error, still record the segments that are gone
 	if late != nil {
-		deleted = slices.DeleteFunc(deleted, late.recordDeletion)
+		deleted = slices.DeleteFunc(deleted, late.recordDeletion) // leaves out the segments that must stay in DeleteStarted
 	}
 	s.logDeletion(table, deleted)
 	stateErr := s.setState(ctx, remote.DeleteFinished, deleted...)

@@ -8,9 +8,9 @@ import (
 	"github.com/gracchus-mq/gracchus/tiering/inventory"
 )
 
-// A leader that lacks committed records may still have most of its log, for example after an unclean election. An earlier leader
-// may have uploaded the records that it lacks. So before it appends its gap, it looks for them in the table, and then in the store.
-// If they continue its log, it goes on after them, like a leader that has lost its whole log (lost_log.go).
+// A leader that lacks committed records may still have most of its log, for example after an unclean election. An earlier leader may
+// have uploaded the records that it lacks. So before the leader gives them up and appends a gap, it looks for them in the table, and
+// then in the store. If they continue its log, the leader goes on after them, like a leader that has lost its whole log (lost_log.go).
 
 // shortLogPatience is how long such a leader tries. Unlike a lost log, it can do without the remote records, and an operator
 // who has asked for an unclean election needs the partition.
@@ -36,6 +36,7 @@ func (t *task) continueShortLog(ctx context.Context, r *round, loadErr error) er
 		t.segmentStore.logger.Warn("cannot look for lost records in tiered storage; the partition goes on without them",
 			"partition", t.id.TopicPartition.String(), "err", err)
 	}
+	// The empty Continuation keeps the local log as it is.
 	return localError(t.leadership.ContinueLog(ctx, replica.Continuation{}))
 }
 
@@ -71,8 +72,9 @@ func findLaterRecords(ctx context.Context, r *round) (*inventory.Log, error) {
 	if found.Next <= end || found.HighestEpoch >= ownEpoch {
 		return nil, nil
 	}
-	// Two logs that have an offset in the same epoch have the same records up to it. The store's log begins after the local one
-	// if an earlier leader has deleted the records in between.
+	// The store's log may replace the local one in three cases. The local log is empty. Or both have its last offset in the same epoch,
+	// and thus the same records up to it. Or the local log is outdated: the store's log begins after it, because an earlier leader has
+	// deleted the records in between.
 	storedEpoch, _ := found.Lineage().EpochAt(end - 1)
 	isEmpty := end == r.log.StartOffset()
 	sharesHistory := storedEpoch >= 0 && storedEpoch == r.log.Metadata.EpochAt(end-1)

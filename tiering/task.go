@@ -53,11 +53,11 @@ type task struct {
 
 	// Only the task's goroutine uses these.
 	syncedTable *remote.Table // the table, once the catalog has read all metadata that was written before this role began
-	continuer   continuer
-	storedEnd   int64 // where the records in the store end, if a short log has searched it without the table
-	reconciler  reconciler
+	continuer   continuer     // lets a leader with a lost log continue after the remote records
+	storedEnd   int64         // where the records in the store end, if a short log has searched it without the table
+	reconciler  reconciler    // finds and closes the gaps in the table
 	uploader    uploader
-	lateUploads lateUploads
+	lateUploads lateUploads // failed uploads whose objects may still arrive in the store after their deletion
 }
 
 func newTask(partitionRole role, segments *segmentStore, replicas *replica.Replicas, w *warnings) *task {

@@ -17,7 +17,7 @@ func (t *transaction) add(now time.Time, r *request, fx *effects) {
 		respond(fx, r, err)
 	case t.busy(): // an earlier change of state, or the markers of the last transaction, are still being written
 		t.waitForTransition(now, r, fx)
-	case t.is(mustAbort):
+	case t.is(mustAbort): // the transaction is doomed
 		respond(fx, r, abortableError(r.version2))
 	case t.state == Ongoing && t.contains(r.partitions...):
 		respond(fx, r, nil)

@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// Answer answers an inquiry for the partitions of the transaction log that this broker leads. It leaves out those for which it
-// cannot speak now. It may read their logs.
+// Answer answers an inquiry for the partitions of the transaction log that this broker leads. It leaves out those for which it cannot
+// speak now. It may read their logs. In this file, p is such a partition, and each of its entries is a transactional id.
 func (c *Coordinator) Answer(ctx context.Context, inquiry *Inquiry) *Answer {
 	all := &Answer{}
 	partitions := c.ids.Partitions()
@@ -116,6 +116,7 @@ func (t *transaction) willEnd(open OpenTransaction) bool {
 	if open.ProducerID != t.producerID || !t.state.open() || !t.contains(open.TP) {
 		return false
 	}
+	// In version 2, a prepared state already has the epoch of the next transaction.
 	if t.state.prepared() && t.version2 && t.epoch != fencingEpoch {
 		return open.Epoch < t.epoch
 	}
@@ -181,6 +182,7 @@ func (t *transaction) doomRequest(q *questions) *request {
 // doom makes sure that the open transaction cannot commit, if it may have lost records in the request's partitions. The transaction
 // stays open until its producer aborts it or it times out. An abort by the coordinator would fence the producer.
 func (t *transaction) doom(now time.Time, r *request, fx *effects) {
+	// A transaction that began after the partition had stopped accepting transactions has lost nothing there.
 	isLater := t.beganHere && t.startMS > r.beganBeforeMS
 	switch {
 	case t.pendingTransition != nil:

@@ -70,6 +70,7 @@ func (c *Coordinator) dispatch(r *request) {
 		}
 	}
 	var fx effects
+	// e.Begin locks the state machine t. e.End unlocks it, and carries out fx.
 	t, now := e.Begin()
 	t.handle(now, r, &fx)
 	e.End(&fx)

@@ -5,7 +5,8 @@ import "time"
 // This file ends transactions, and lets transactional ids expire. A transaction ends in two writes to the log: first a prepared
 // state, and then, when all its partitions have their markers, a complete state.
 //
-// A function changes the id's logValue by passing a changed copy to transitionTo, which starts the write.
+// A function changes the id's logValue by passing a changed copy to transitionTo, which starts the write. The caller can still adjust
+// the returned transition, which is encoded later.
 
 // end handles an EndTxn request before version 5: it writes that the transaction will be committed or aborted.
 func (t *transaction) end(now time.Time, r *request, fx *effects) {
@@ -21,6 +22,7 @@ func (t *transaction) end(now time.Time, r *request, fx *effects) {
 	case r.commit && t.is(mustAbort):
 		respond(fx, r, abortableError(r.version2))
 	case t.mustSyncOffsets(r):
+		// A durable producer's offsets are synced first. Then r is handled again.
 		fx.Do(action{syncOffsets: &offsetsSync{request: r, partitions: t.offsetsPartitions()}})
 	case t.state == Ongoing:
 		to := t.logValue

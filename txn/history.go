@@ -9,8 +9,8 @@ import (
 )
 
 // history reads a partition of the transaction log to answer the questions of partitions with a gap. Memory has only the last
-// transaction of each id, but a gap can hide many. A transaction is committed only with a proof, because compaction and gaps remove
-// records of this log too.
+// transaction of each id, but a gap can hide many. The verdict is a commit only if the log proves one, because compaction and gaps
+// remove records of this log too.
 type history struct {
 	*questions
 	evidence map[OpenTransaction]*evidence
@@ -75,6 +75,7 @@ func (h *history) AddGap(b record.Batch) {
 
 func (h *history) Finish(time.Time) map[string]*transaction { return nil }
 
+// addSuspects notes a committing or doomed state of an id as a suspect, for each of its partitions with a gap.
 func (h *history) addSuspects(id string, v *logValue) {
 	delete(h.doomed, id)
 	if !v.commit() && !v.is(mustAbort) {
@@ -99,6 +100,7 @@ func (v *logValue) isSyncedIn(gap PartitionGap) bool {
 	return v.is(durable) && gap.TP.Topic == protocol.ConsumerOffsetsTopic && !gap.MayHideSynced
 }
 
+// add takes v, the next state of the open transaction's producer id in the log.
 func (e *evidence) add(open OpenTransaction, v *logValue) {
 	e.last = *v
 	e.lastMayBeOutdated = false

@@ -21,7 +21,7 @@ func (t *transaction) init(now time.Time, r *request, fx *effects) {
 		t.fenceAndAbort(now, r, fx)
 	case t.needsNewProducerID(r):
 		if r.fetchedProducerID == NoProducerID {
-			fx.Do(action{needsProducerID: r})
+			fx.Do(action{needsProducerID: r}) // gets an unused id in the background, and then handles r again
 			return
 		}
 		t.startNewProducer(now, r, fx)
@@ -66,7 +66,8 @@ func (t *transaction) needsNewProducerID(r *request) bool {
 	if isRepeat && t.epoch == fencingEpoch {
 		return true
 	}
-	// The partitions may know later epochs of this producer id, and transactions that must never be committed.
+	// After a gap in the transaction log, the partitions may know later epochs of this producer id, and transactions that must never be
+	// committed.
 	isPresentProducer := r.producerID == t.producerID && (r.epoch >= t.epoch || isRepeat)
 	if t.is(outdated|precedesGap) && (isNewProducer || isPresentProducer) {
 		return true

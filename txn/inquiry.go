@@ -15,8 +15,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A partition knows only producer ids, and so cannot find their coordinators. If it may disagree with them, its leader sends an
-// Inquiry to all brokers that lead a partition of the transaction log. This file has that request, and answer.go the other side.
+// A partition knows only producer ids, and so cannot find their coordinators. When it may disagree with them about a transaction, as
+// after a gap, its leader sends an Inquiry to all brokers that lead a partition of the transaction log. This file has that request, and
+// answer.go the other side.
 
 // Inquiry is what a broker asks another about transactions.
 type Inquiry struct {
@@ -26,12 +27,12 @@ type Inquiry struct {
 	Sync []protocol.TopicPartition `json:"sync,omitempty"`
 }
 
-// PartitionGap is a partition with an unsettled gap.
+// PartitionGap is a partition with a gap, whose transactions have not been compared with their coordinators yet.
 type PartitionGap struct {
 	TP protocol.TopicPartition `json:"tp"`
 	// ClosedMS is for how long the partition has refused transactions. One that has begun since then has lost nothing there.
 	ClosedMS      int64 `json:"closedMs"`
-	MayHideSynced bool  `json:"mayHideSynced,omitempty"`
+	MayHideSynced bool  `json:"mayHideSynced,omitempty"` // even synced records may be lost
 }
 
 // OpenTransaction is a transaction that has no marker in a partition.
@@ -60,7 +61,7 @@ type Verdict struct {
 	Outcome Outcome `json:"outcome"`
 	// MarkerEpoch is the producer epoch of the marker that the leader writes.
 	MarkerEpoch int16 `json:"markerEpoch"`
-	// Whole means that the transaction has certainly lost nothing that it has committed.
+	// Whole means that the gap certainly hides no committed record of the transaction.
 	Whole bool `json:"whole,omitempty"`
 }
 
@@ -112,7 +113,7 @@ func writeTag(tags *kmsg.Tags, value any) {
 	tags.Set(inquiryTag, field)
 }
 
-// inquire sends an inquiry to one broker. understood is false if that skips the tag, as Kafka does.
+// inquire sends an inquiry to one broker. understood is false if the broker skips the tag, as Kafka does.
 func (m *markerSender) inquire(ctx context.Context, to peer.Target, inquiry *Inquiry) (a *Answer, understood bool, err error) {
 	req := kmsg.NewPtrAddPartitionsToTxnRequest()
 	// Kafka never responds to a request without transactions. It refuses this one, which has no id.
@@ -137,7 +138,8 @@ type Findings struct {
 	Verdicts map[OpenTransaction]Verdict
 	Suspects []Suspect
 	HasGap   bool // a partition of the transaction log has a gap
-	// Incomplete is nil if each coordinator has answered, or is on a broker that never will. HasUnknown tells of such a broker.
+	// Incomplete is nil if each coordinator has answered, or is on a broker that never will. HasUnknown means that there is such a
+	// broker, one that does not understand inquiries.
 	Incomplete error
 	HasUnknown bool
 }

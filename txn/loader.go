@@ -14,7 +14,8 @@ type loader struct {
 	ids    map[string]logValue
 
 	newestMS int64 // the latest time of a state so far
-	// unwritten has the ids whose state must be written again because of a gap. The value is that gap, if it has made the id outdated.
+	// unwritten has the ids whose state must be written again because of a gap. The value is that gap if it has made the id outdated,
+	// and otherwise nil.
 	unwritten map[string]*record.OffsetGap
 }
 

@@ -39,7 +39,7 @@ const (
 	mustAbort
 	// outdated means that the transaction log may have lost later states of this producer id. See outdated.go.
 	outdated
-	// precedesGap means that the producer id was handed out before a gap of the transaction log, which has spared it.
+	// precedesGap means that the producer id is older than a gap of the transaction log, but that the gap has not made it outdated.
 	precedesGap
 )
 

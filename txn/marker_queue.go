@@ -13,7 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file sends the commit and abort markers that wait for one broker, and handles the results.
+// This file sends the commit and abort markers that wait for one broker, and handles the results. A pendingCompleteTxn is a transaction
+// whose markers are being written. Its flag done is set when it is complete, or is no longer coordinated here.
 
 // These limit one WriteTxnMarkers request. A transaction counts as one marker for each of its partitions. maxMarkerBytes is
 // checked only roughly, so it is well below the 1 MiB that brokers accept.
@@ -144,7 +145,7 @@ func (m *markerSender) sendRequest(ctx context.Context, to peer.Target, list []q
 	for _, k := range list {
 		req.Markers = append(req.Markers, k.requestMarker())
 	}
-	tagMarkerVersions(req, list)
+	tagMarkerVersions(req, list) // adds a tagged field if a marker belongs to a transaction of version 2
 	ctx, cancel := context.WithTimeout(ctx, m.timeout)
 	defer cancel()
 	resp, err := m.sender.Send(ctx, to, req)

@@ -124,6 +124,7 @@ func (m *markerSender) partitionDone(t *pendingCompleteTxn) {
 	if !removed {
 		return
 	}
+	// A durable producer's commit is complete only when its markers in __consumer_offsets are synced.
 	if offsets := t.offsetsPartitions(); t.is(durable) && t.commit() && len(offsets) > 0 {
 		m.completeWhenSynced(t.entry, offsets)
 		return

@@ -20,7 +20,8 @@ import (
 // has lost nothing if it had been idle for longer before the gap.
 const syncAfterIdle = time.Minute
 
-// AddGap makes loader a coordinator.GapLoader.
+// AddGap judges the ids that were loaded before a gap. An id becomes outdated, unless its next record would have been synced and the
+// gap hides only unsynced records. The spared ids get the flag precedesGap. l.unwritten collects the states to write again.
 func (l *loader) AddGap(b record.Batch) {
 	gap := &record.OffsetGap{From: b.BaseOffset(), To: b.NextOffset()}
 	idleBeforeMS := l.newestMS - 2*syncAfterIdle.Milliseconds() // twice, because the clocks of two coordinators can differ
@@ -55,8 +56,8 @@ func (v logValue) giveUp() logValue {
 	return v
 }
 
-// reportOutdated reports the ids that a load has made outdated. A lost decision may have reached only some partitions, and nobody can
-// tell afterwards.
+// reportOutdated stores a report for the operator (a Loss) about each id that a load has made outdated. A lost decision may have
+// reached only some partitions, and nobody can tell afterwards.
 func (c *Coordinator) reportOutdated(ctx context.Context, number int32, loaded coordinator.Loader[*transaction]) error {
 	l := loaded.(*loader)
 	var losses []replicastatus.Loss
@@ -76,8 +77,8 @@ func (c *Coordinator) reportOutdated(ctx context.Context, number int32, loaded c
 	return c.recordLosses(ctx, losses)
 }
 
-// isOutdatedFor reports whether a request comes from the present producer of an outdated id. A disk that loses synced records
-// can hide that the id is outdated, but then the producer's epoch shows it.
+// isOutdatedFor reports whether a request comes from the present producer of an outdated id. If a disk has lost synced records, AddGap
+// may have spared the id wrongly. The producer then has a higher epoch than the log knows.
 func (t *transaction) isOutdatedFor(producerID int64, epoch int16) bool {
 	if producerID != t.producerID {
 		return false
@@ -90,7 +91,7 @@ func (t *transaction) handleOutdated(now time.Time, r *request, fx *effects) {
 	switch {
 	case r.op == opAdd:
 		respond(fx, r, abortableError(r.version2))
-	case r.commit:
+	case r.commit: // this and the remaining cases are EndTxn
 		// The request may repeat one whose decision is lost, and whose markers are written. The producer must not conclude
 		// that its records are aborted, so the error is not an abortable one.
 		respond(fx, r, kerr.InvalidProducerEpoch)
@@ -101,6 +102,7 @@ func (t *transaction) handleOutdated(now time.Time, r *request, fx *effects) {
 	case r.fetchedProducerID == NoProducerID:
 		fx.Do(action{needsProducerID: r})
 	default:
+		// Answer the abort of version 2 with a new producer id.
 		to := logValue{producerID: r.fetchedProducerID, timeoutMS: t.timeoutMS, state: CompleteAbort, startMS: now.UnixMilli()}
 		to.setVersion2(true)
 		pending := t.transitionTo(now, to, r, fx)

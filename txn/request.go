@@ -46,7 +46,7 @@ type request struct {
 	batched           bool                      // it waits at most maxBatchedWait
 	durable           bool                      // only for opAdd: the topic of a partition has flush.messages=1
 	offsetsSynced     bool                      // only for opEnd: the offsets that the transaction commits are synced
-	beganBeforeMS     int64                     // only for opDoom
+	beganBeforeMS     int64                     // only for opDoom: a transaction that began later has lost nothing
 	respond           func(InitResult)          // all kinds of request use this result type, although some need only its Err
 
 	deadline time.Time // when the request has waited long enough; zero before it waits

@@ -33,7 +33,7 @@ func (t *transaction) Loaded(now time.Time, fx *effects) {
 	switch {
 	case t.state.prepared():
 		fx.Do(action{writeMarkers: new(t.logValue)})
-	case t.unwritten: // so that the next load does not judge the id again
+	case t.unwritten: // the load has changed the state because of a gap; write it, so that the next load need not decide again
 		pending := t.transitionTo(now, t.logValue, nil, fx)
 		pending.to.updateMS = t.updateMS // an idle id stays idle, and expires at the same time
 	}

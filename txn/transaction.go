@@ -44,7 +44,7 @@ type transaction struct {
 	previousProducerID int64
 	previousEpoch      int16
 
-	unwritten bool // the load has judged the state because of a gap, and the log lacks the result; see outdated.go
+	unwritten bool // the load has changed the state because of a gap, and the log lacks the change; see outdated.go
 	beganHere bool // this coordinator has begun the open transaction, so startMS is a time of its own clock
 
 	pendingTransition *transition // nil if no transition is being written

@@ -37,10 +37,10 @@ func (t *transaction) transitionTo(now time.Time, to logValue, r *request, fx *e
 		to.loggedPreviousID = t.producerID
 	}
 	if to.state != Ongoing {
-		to.flags &^= mustAbort
+		to.flags &^= mustAbort // only an open transaction can be doomed
 	}
 	if to.producerID != t.producerID {
-		to.flags &^= precedesGap
+		to.flags &^= precedesGap // the flag says that the old producer id is older than a gap
 	}
 	t.pendingTransition = &transition{
 		synced:             t.mustSync(&to),

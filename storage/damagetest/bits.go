@@ -10,9 +10,9 @@ import (
 
 // bit is a bit of a file.
 type bit struct {
-	position int // of its byte
-	number   int // 0 is the lowest
-	field    string
+	position int    // of its byte
+	number   int    // 0 is the lowest
+	field    string // where the bit lies, in words for a report
 }
 
 // field is a range of bytes in a batch.

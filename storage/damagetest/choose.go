@@ -70,8 +70,8 @@ func inOnePartition(choosers []*chooser) (all []Damage) {
 	return all
 }
 
-// withHoles extends the offsets of damaged batches to the intact ones on both sides. The replica can no longer show that compaction has
-// emptied the offsets in between.
+// withHoles widens a range of damaged offsets up to the intact batches on both sides. Compaction may have emptied the added offsets,
+// but the damaged replica can no longer prove that.
 func (c *chooser) withHoles(partition string, from, to int64) (int64, int64) {
 	previousEnd := int64(0)
 	for _, name := range c.now.names(partition) {
@@ -143,7 +143,8 @@ func (t Target) newChooser(rnd *rand.Rand) (*chooser, error) {
 
 // exposed returns the beginning of a file, as far as it may be damaged.
 func (c *chooser) exposed(name string) []byte {
-	// After a second damage, nothing may show whose disk this is. The broker must then refuse to start.
+	// Spare these two files if one is damaged already. With both damaged, nothing might show whose disk this is, and the broker would
+	// refuse to start.
 	if (name == metaName || name == metaCopyName) && c.metaIsDamaged() {
 		return nil
 	}
@@ -161,7 +162,7 @@ func (c *chooser) exposed(name string) []byte {
 
 const (
 	metaName     = "meta.properties"
-	metaCopyName = "gracchus-meta-copy" // has the same text, and then a checksum of white space
+	metaCopyName = "gracchus-meta-copy" // has the text of meta.properties, and then a checksum that is encoded as white space
 )
 
 // metaIsDamaged reports whether meta.properties or its copy waits for the repair at the next start.
@@ -185,7 +186,7 @@ func (c *chooser) anyDamage() Damage {
 		return c.flipBit(c.anyFile())
 	case n < 10:
 		return c.zeroSector(c.anyFile())
-	case n < 16: // most files have no other version
+	case n < 16: // chosen often, because it fails for the many files that have no other version
 		return c.olderFile(c.anyFile())
 	case n < 18:
 		return c.olderDirectory(path.Dir(c.fileOf(segments)))

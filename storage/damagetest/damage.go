@@ -43,8 +43,8 @@ func (d Damage) String() string {
 	return fmt.Sprintf("%s: %s, offsets %d to %d", d.Path, d.what, d.from, d.to-1)
 }
 
-// HitsOnlyReplica reports whether the damage hits a batch that the logs of the other log directories do not reach. Their brokers must
-// be stopped, and their logs intact.
+// HitsOnlyReplica reports whether the damage hits a batch that no other replica has yet. others are the log directories of those
+// replicas. Their brokers must be stopped, and their logs intact.
 func (d Damage) HitsOnlyReplica(others ...Target) (bool, error) {
 	if d.from == d.to {
 		return false, nil

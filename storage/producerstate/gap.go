@@ -6,8 +6,8 @@ import "github.com/gracchus-mq/gracchus/protocol/record"
 // there is none.
 type Gap struct {
 	From, To int64
-	// Unsettled means that no record.SyncPoint follows the gap. The leader appends one when it has settled the partition's
-	// transactions with their coordinators. An unsettled gap includes the unsettled ones before it.
+	// Unsettled means that no record.SyncPoint follows the gap. The leader appends that empty batch when it has brought the partition's
+	// transactions into agreement with their coordinators. An unsettled gap includes the unsettled ones before it.
 	Unsettled bool
 	// MayHideSynced means that even synced records may be lost. Otherwise only unsynced ones are.
 	MayHideSynced bool

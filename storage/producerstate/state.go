@@ -1,6 +1,6 @@
-// Package producerstate holds what a partition knows about its producers: sequence numbers,
-// which make appends idempotent (KIP-98), epochs, which fence old producers, and open
-// transactions, which limit what read_committed consumers can read.
+// Package producerstate holds what a partition knows about its producers: sequence numbers, which make appends idempotent (KIP-98),
+// epochs, which fence old producers, and open transactions, which limit what read_committed consumers can read. A snapshot is a file
+// with that state at one offset.
 package producerstate
 
 import (

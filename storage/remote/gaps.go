@@ -3,9 +3,9 @@ package remote
 // Table.find looks up the remote segment that has an offset in the same leader epoch as the local log. This file handles the
 // offsets for which that fails because of compaction.
 //
-// A replica learns of an epoch from the epoch's first batch. Suppose that epoch 7 began at offset 100, and compaction has
-// removed the offsets 100 to 119, leaving a gap. A replica that was filled afterwards believes that epoch 7 began at 120. It
-// looks for offset 110 in an earlier epoch, but the remote segment has that offset in epoch 7:
+// A replica learns of an epoch from the epoch's first batch. Suppose that epoch 7 began at offset 100, and compaction has removed the
+// offsets 100 to 119, leaving a hole, which this file calls a gap. A replica that was filled afterwards believes that epoch 7 began at
+// 120. It looks for offset 110 in an earlier epoch, but the remote segment has that offset in epoch 7:
 //
 //	offsets               90-99  100-119  120-129
 //	epoch in the segment  6      7        7

@@ -72,8 +72,9 @@ func (t *Table) find(l Lineage, offset int64) (s *Segment, last int64) {
 	return t.findAcrossGap(l, offset)
 }
 
-// lastInLog returns the last offset of s that belongs to the log. That is later than the last shared one, if the log also finds its
-// next record in s. A damaged list of epochs can cause that, and its wrong change of epoch may lie inside a batch.
+// lastInLog returns the last offset of s that belongs to the log. Usually that is LastShared. But if find also chooses s for the offset
+// after it, more of s belongs to the log. This happens if the log's list of epochs is damaged, and has a wrong change of epoch, perhaps
+// inside a batch.
 func (t *Table) lastInLog(l Lineage, s *Segment) int64 {
 	shared := l.LastShared(s)
 	if shared < s.End {

@@ -5,7 +5,8 @@ import "golang.org/x/sys/unix"
 // statBlock is the unit of the blocks that stat(2) counts, in bytes.
 const statBlock = 512
 
-// AllocateAhead implements AheadAllocator. It ignores errors, because this is only an optimization.
+// AllocateAhead allocates disk blocks beyond the end of the file, so that later appends are cheaper. It ignores errors, because this is
+// only an optimization.
 func (f *osFile) AllocateAhead(off, n int64) {
 	_ = f.raw.Control(func(fd uintptr) { // fails only if the file is closed
 		var disk unix.Statfs_t
@@ -24,8 +25,8 @@ func allocatesAhead(disk *unix.Statfs_t) bool {
 	return disk.Type == unix.EXT4_SUPER_MAGIC && disk.Bavail > disk.Blocks/10
 }
 
-// FreeAhead implements AheadAllocator. It asks the kernel whether there are blocks after the end, so it also frees those that a
-// killed process has left.
+// FreeAhead frees the blocks after the end of the file. It asks the kernel whether there are any, so it also frees those that a killed
+// process has left.
 func (f *osFile) FreeAhead() {
 	_ = f.raw.Control(func(fd uintptr) { // fails only if the file is closed
 		var file unix.Stat_t

@@ -12,7 +12,7 @@ import (
 // copy of a whole segment.
 const maxKernelCopy = 8 << 20
 
-// CopyRange implements RangeCopier.
+// CopyRange implements RangeCopier. It returns 0 for any error, and the caller then copies the bytes itself.
 //
 // It first tries copy_file_range(2), which can share the data on file systems such as XFS and Btrfs, but works only within one
 // file system. sendfile(2) copies between any two.

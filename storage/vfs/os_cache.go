@@ -56,7 +56,7 @@ func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
-	sysmon.Enter()
+	sysmon.Enter() // keeps the Go runtime's monitoring thread awake, because waking it for each write is costly
 	n, err := f.write(p, off)
 	if err == nil && !f.cacheReadsUnsupported.Load() {
 		f.recentWrites.add(off)

@@ -13,7 +13,7 @@ import (
 // A file system that cannot do that reads normally.
 const Uncached = 1 << 30
 
-// uncachedAlignment is what such reads need for their position, length and memory. It suits all common sector sizes.
+// uncachedAlignment must divide the position, the length and the memory address of such a read. It suits all common sector sizes.
 const uncachedAlignment = 4096
 
 // uncachedPiece is the most bytes that one system call reads.
@@ -44,7 +44,7 @@ func (f uncachedFile) ReadAt(p []byte, off int64) (n int, err error) {
 	buffer := uncachedBuffers.Get().(*[uncachedPiece]byte)
 	defer uncachedBuffers.Put(buffer)
 	for n < len(p) {
-		before := int((off + int64(n)) % uncachedAlignment)
+		before := int((off + int64(n)) % uncachedAlignment) // the unwanted bytes at the start of the first block
 		blocks := (before + len(p) - n + uncachedAlignment - 1) / uncachedAlignment
 		piece := buffer[:min(blocks*uncachedAlignment, uncachedPiece)]
 		read, err := syscall.Pread(f.fd, piece, off+int64(n-before))

@@ -11,7 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 )
 
-// This file has the requests with which a broker reads __remote_log_metadata. The broker reads it like an ordinary consumer.
+// This file has the requests with which a broker reads __remote_log_metadata. The broker reads it like an ordinary consumer. A
+// metadataPartition has the read position in one partition, and the tables that were built so far.
 
 const (
 	latest, earliest = -1, -2 // the timestamps of ListOffsets

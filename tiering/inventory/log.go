@@ -15,19 +15,19 @@ import (
 
 // This file works out a partition's log from a bucket alone. A Segment's End is its last offset.
 //
-// The uploads may come from several leaders, and after an unclean election they contradict each other. The newest segment decides.
-// Its list of leader epochs is the lineage. A record of an older segment belongs to the log if that segment and the lineage give it
-// the same epoch.
+// The uploads may come from several leaders, and after an unclean election they contradict each other. The newest segment decides. Its
+// list of leader epochs is the lineage. A record of an older segment belongs to the log if that segment and the lineage give it the
+// same epoch. lineage.LastShared returns the offset of a segment's last such record, or −1.
 
 // Log is the newest range of a partition's records that a bucket has without a gap.
 type Log struct {
-	Start, Next int64             // its first offset, and the one after its last; both are 0 without a usable segment
-	Segments    []*remote.Segment // they may overlap
-	Skipped     map[Reason][]*Upload
-	Gap         int64 // the first missing offset below Start, if Skipped has segments below a gap
+	Start, Next int64                // its first offset, and the one after its last; both are 0 without a usable segment
+	Segments    []*remote.Segment    // they may overlap
+	Skipped     map[Reason][]*Upload // the uploads that are no part of the log
+	Gap         int64                // the first missing offset below Start, if Skipped has segments below a gap
 
 	// The state at Next.
-	Epochs, Snapshot  []byte
+	Epochs, Snapshot  []byte // the files leader-epoch-checkpoint and producer snapshot
 	HighestEpoch      int32
 	HighestProducerID int64
 	Open              []producerstate.Producer // the producers with an open transaction

@@ -32,7 +32,7 @@ type storeRequest struct {
 // beginRequest prepares the request of a run's next load. It takes over the body that the previous load has left open, if that is
 // at the right position. The caller holds the cache's lock.
 func (c *cache) beginRequest(r *run, p plan) storeRequest {
-	// A load with verifyOnly goes back to check one batch, so it shares no body.
+	// A load with verifyOnly downloads one huge batch from its start again, only to verify its checksum, so it shares no body.
 	if r.body != nil && (r.body.position != r.downloadedEnd || p.verifyOnly) {
 		c.dropBody(r)
 	}

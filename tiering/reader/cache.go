@@ -36,7 +36,7 @@ type cache struct {
 	failures *failures
 	stats    *stats
 	isListed func(s *remote.Segment, offset int64) bool // reports whether the catalog still has the offset
-	turns    *turns
+	turns    *turns                                     // a semaphore that keeps downloads from using all processors
 	// workingBytes is how much memory the runs use in any case. They take more only as far as consumers gain by it.
 	workingBytes int64
 	maxRuns      int
@@ -121,9 +121,9 @@ func (c *cache) recordConsumerRead(r *run) {
 
 // evict frees the memory of a run that is not busy. The run remembers where its consumer goes on.
 func (c *cache) evict(r *run) {
-	r.restartAt(&c.memory, r.consumerMark)
+	r.restartAt(&c.memory, r.consumerMark) // frees the batches
 	r.setAbortedList(&c.memory, nil)
-	r.readAheadEnd = 0
+	r.readAheadEnd = 0        // cancels the read-ahead
 	r.bytesReadInSequence = 0 // loads grow with this count, so the next one is small again
 	c.dropBody(r)
 	if r.queue == &c.aheadQueue { // a run that a consumer waits for keeps its place in the queue for loads

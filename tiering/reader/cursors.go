@@ -7,11 +7,12 @@ import (
 	"time"
 )
 
-// maxCursors bounds the cursors of a partition. Only the lowest one matters.
+// A cursor says where a consumer reads next, so that the cache can keep the batches that a slower consumer will soon need. maxCursors
+// bounds the cursors of a partition. Only the lowest one matters.
 const maxCursors = 16
 
-// cursor says where the next read of a consumer begins: at an offset from first to last. They differ if the consumer may have used
-// only a part of its last read.
+// cursor is the range of offsets, from first to last, in which a consumer's next read begins. The two differ if the consumer may have
+// used only a part of its last read.
 type cursor struct {
 	first, last int64
 	movedAt     time.Time

@@ -1,10 +1,12 @@
-// Package reader reads the records that only tiered storage has. Package tiering defines the words of remote segments.
+// Package reader reads the records that only tiered storage has. A partition's table, which comes from the catalog, lists its remote
+// segments. A segment belongs to the log as far as it agrees with the log's lineage, which says which leader epoch wrote which offsets.
+// A segment's manifest says how it is stored.
 //
 // # Runs
 //
-// A "run" is a sequence of consecutive batches of one remote segment in memory. A "load" is a download that extends a run
-// at its end. It checks each batch before a read can see it. A position counts bytes from the start of the segment. A "mark" is a
-// boundary between two batches: a position, and the offset there.
+// A "run" is a sequence of consecutive batches of one remote segment in memory. A "load" is a download that extends a run at its end.
+// It checks each batch before a read can see it. A run is "awaited" while a consumer waits for its next batch. A position counts bytes
+// from the start of the segment. A "mark" is a boundary between two batches: a position, and the offset there.
 //
 // A read never waits, because a waiting fetch is continued by the goroutine that wakes it, which may be a producer's.
 // If no run has the offset, the read starts a load and returns. The load later wakes the partition's fetches. The more a
@@ -15,9 +17,10 @@
 //
 // # Memory
 //
-// Three quarters of the memory budget are for runs. An eighth caches the segments' manifests and indexes, and an eighth
-// is for the downloads of manifests and indexes. A load gets all its memory before it starts, so loads cannot deadlock.
-// Loads that a consumer waits for come first, in the order of their arrival. If memory is short, they evict, in this order:
+// Three quarters of the memory budget are for runs. An eighth caches the segments' manifests and indexes, and an eighth is for the
+// downloads of manifests and indexes. The cache holds the runs, and its periodic "tick" cleans up. A load gets all its memory before it
+// starts, so loads cannot deadlock. Loads that a consumer waits for come first, in the order of their arrival. If memory is short, they
+// evict, in this order:
 //
 //  1. batches that consumers have passed;
 //  2. partly downloaded batches of other runs that also wait for memory;

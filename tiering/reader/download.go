@@ -16,7 +16,7 @@ const stepPages = 8
 
 // download reads up to the position l.plan.to. The caller does not hold the cache's lock.
 func (l *load) download(ctx context.Context) error {
-	if l.plan.verifyOnly {
+	if l.plan.verifyOnly { // the next batch claims to be huge, which may be damage; check it without keeping its bytes
 		position := l.checker.checkedEnd.position
 		if err := l.open(ctx, position); err != nil {
 			return err
@@ -78,12 +78,12 @@ func (l *load) step() error {
 	var readErr, checkErr error
 	l.marks = l.marks[:0]
 	for l.downloadedEnd < to && readErr == nil && checkErr == nil {
-		sysmon.Enter()
+		sysmon.Enter() // makes frequent system calls cheaper; see package sysmon
 		var n int
 		n, readErr = io.ReadFull(l.body, b.piece(l.downloadedEnd, to))
 		l.downloadedEnd += int64(n)
 		l.marks, checkErr = l.checker.advance(&b, l.downloadedEnd, l.marks)
-		l.work.Yield()
+		l.work.Yield() // offers the processor to other threads from time to time
 	}
 	l.body.position = l.downloadedEnd
 	l.publish()

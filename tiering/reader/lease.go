@@ -121,6 +121,7 @@ func (l *lease) Release() {
 	l.cache.mu.Lock()
 	defer l.cache.mu.Unlock()
 	l.leaveRun()
+	// A cursor tells the cache where this consumer will read next.
 	switch cursors := &l.run.partition.cursors; {
 	case l.partial:
 		cursors.move(l.readOffset, cursor{first: l.readOffset, last: l.end.offset, movedAt: l.usedAt})

@@ -19,15 +19,15 @@ import (
 type load struct {
 	cache         *cache
 	run           *run
-	plan          plan
+	plan          plan    // where the load ends, and how much memory it needs
 	reservedPages []*page // they are not in the run yet
 	storeRequest
 
 	startPosition int64
-	downloadedEnd int64   // the position that the download has reached, which may be inside a batch
-	checker       checker // verifies the downloaded batches; its checkedEnd is the end of the last valid one
-	marks         []mark  // the boundaries between batches that checker has just found; the slice is reused
-	work          yield.Work
+	downloadedEnd int64      // the position that the download has reached, which may be inside a batch
+	checker       checker    // verifies the downloaded batches; its checkedEnd is the end of the last valid one
+	marks         []mark     // the boundaries between batches that checker has just found; the slice is reused
+	work          yield.Work // offers the processor to other threads from time to time
 }
 
 func (l *load) downloadedBytes() int64 { return l.downloadedEnd - l.startPosition }
@@ -103,8 +103,8 @@ func (c *cache) handleFailedLoad(r *run, err error) error {
 	// If the offset index has pointed to the batch that seems damaged, the index may be wrong instead.
 	isIndexedBatch := r.layout.indexPosition > 0 && r.checkedEnd().position == r.layout.indexPosition
 	if isIndexedBatch && errors.Is(err, objects.ErrDamaged) {
-		r.layout = nil // makes the cache look up the run's first position again
-		r.readAheadEnd = 0
+		r.layout = nil     // makes the cache look up the run's first position again
+		r.readAheadEnd = 0 // cancels the read-ahead
 		r.badIndexes++
 		return errUnfinished
 	}

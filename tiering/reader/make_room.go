@@ -18,7 +18,7 @@ import (
 //  4. If the cache's periodic tick is the caller, it evicts batches that nobody has read yet.
 func (c *cache) makeRoom(needy *run, isTick bool) bool {
 	now := time.Now()
-	neededByAny := func(r *run) int64 { return r.partition.cursors.lowestOffset(now) }
+	neededByAny := func(r *run) int64 { return r.partition.cursors.lowestOffset(now) } // the lowest offset that a consumer will read
 	c.freeConsumedBatches(needy, c.bytesToReuse, neededByAny, now)
 	nothingMore := func(*run) int64 { return math.MaxInt64 }
 	missing := c.freeConsumedBatches(needy, c.bytesToFree, nothingMore, now)

@@ -16,7 +16,8 @@ import (
 // Read never waits. If something that it needs is not in memory, it starts a background task, and returns replica.ErrDownloading. The
 // task then wakes the partition's fetches, which read again.
 
-// query combines a RemoteRead with the segment that contains the requested offset.
+// query combines a RemoteRead with the segment that contains the requested offset. If RemoteRead.Partial is set, the caller might use
+// only the first batch of the result.
 //
 // The end of a segment need not belong to the log. For example, a leader uploads the offsets 0 to 99, and an unclean election then
 // picks a replica that has only 0 to 79. The new leader writes other records from 80 on, so segmentLast is 79.
@@ -124,7 +125,7 @@ func (r *Reader) serveBatches(
 	c := r.cache
 	result.Next = q.Offset
 	upTo := min(q.UpTo, q.segmentLast+1) // the first offset that must not be returned
-	if q.WithoutGaps {                   // a gap begins a leader epoch
+	if q.WithoutGaps {                   // the result must contain no gap; each gap begins a leader epoch, so stop at the epoch's end
 		_, lastOfEpoch := remote.Lineage{Epochs: q.segment.Epochs, End: q.segment.End + 1}.EpochAt(firstHeader.Last)
 		upTo = min(upTo, lastOfEpoch+1)
 	}

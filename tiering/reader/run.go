@@ -66,7 +66,8 @@ type runLoadState struct {
 	loadedAt   time.Time
 	layout     *layout // nil until the manifest and the offset index were read
 	badIndexes int     // how often the offset index has led to no valid batch
-	// confirmedEnd is the position at which the last batch ends whose length a load with plan.verifyOnly has confirmed.
+	// The length in a header may be damaged, so a huge batch is first downloaded only to verify its checksum (plan.verifyOnly).
+	// confirmedEnd is the position at which the last such batch ends.
 	confirmedEnd int64
 	body         *body // the store's response to the last load if it is still open, or nil
 }

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// This file frees the memory of a run. The comment of the type run lists its points in their order.
+// This file frees the memory of a run. In ascending order, a run has these points: base, where its pages begin; firstMark(), its first
+// batch; consumerMark, where the consumer reads; checkedEnd(), the end of the checked batches; and downloadedEnd.
 
 // heldFrom returns the lowest position that an active lease still needs. A lease is active while its bytes are being used (l.lending),
 // and until idleAfter has passed since its last use. Without an active lease, heldFrom returns math.MaxInt64 and false.

@@ -8,7 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// This file has the periodic work of the cache.
+// This file has the periodic work of the cache. A run's body is the store's response to its last load, if that is still open.
 
 const (
 	// tickInterval is how often the cache looks for idle memory, and lets waiting fetches read again.
@@ -92,8 +92,8 @@ func (c *cache) tickRun(r *run, now time.Time) {
 	waiterIsGone := now.Sub(r.missedAt) >= goneAfter && r.awaited()
 	unusedFor := now.Sub(r.usedAt)
 	if waiterIsGone || unusedFor >= goneAfter { // nobody needs the run's next load any more
-		r.missedOffset = -1
-		r.readAheadEnd = 0
+		r.missedOffset = -1 // no consumer waits for an offset
+		r.readAheadEnd = 0  // cancels the read-ahead
 		r.leaveQueue()
 	}
 	if unusedFor >= forgetAfter && !r.busy(now) {

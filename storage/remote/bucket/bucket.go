@@ -1,7 +1,7 @@
 // Package bucket stores objects by key, in S3 or in a folder. It accesses S3 with the client library minio-go.
 //
-// A directory bucket is a bucket of Amazon's S3 Express. Its name has the form NAME--ZONE--x-s3, it has hosts of its own, and
-// its requests are signed with the keys of a session.
+// A directory bucket is a bucket of Amazon's S3 Express. Its name has the form NAME--ZONE--x-s3, it has hosts of its own, and its
+// requests are signed with the keys of a session. The context of an upload can slow it down: see [WithPause] and [WithRate].
 package bucket
 
 import (

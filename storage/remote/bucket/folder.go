@@ -19,8 +19,8 @@ import (
 // FileSystemStorage of Aiven's tiered storage plugin.
 // Several processes may share the directory. If a system call hangs, the method hangs too, even after its context has ended.
 //
-// The directory is often on a mounted volume, so a file counts as missing only after confirmMissing or confirmNoFile has
-// checked the path to it.
+// The directory is often on a mounted volume. If that is not mounted, all objects seem to be missing. So a file counts as missing only
+// after confirmMissing or confirmNoFile has checked the path to it.
 type folder struct {
 	fs   vfs.FS
 	root string

@@ -17,7 +17,7 @@ import (
 const uploadSuffix = ".gracchus-upload"
 
 func (f *folder) Put(ctx context.Context, key string, body io.Reader, size int64) error {
-	// sizeChecker also marks the body's errors with ErrSource.
+	// pausingReader lets the caller slow the upload down. sizeChecker also marks the body's errors with ErrSource.
 	err := f.put(ctx, key, &sizeChecker{body: pausingReader{ctx, body}, size: size})
 	return f.wrapError("upload", key, err)
 }

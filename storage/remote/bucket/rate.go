@@ -8,7 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
-// rateCredit is how much idle time later bytes may use up.
+// rateCredit limits bursts: after an idle time, the bytes of at most this much time may be sent without a wait.
 const rateCredit = time.Second
 
 type rateKey struct{}

@@ -71,7 +71,7 @@ func (b *requestBody) use(f func() (int, error)) (int, error) {
 	}
 	defer func() { b.useToken <- struct{}{} }()
 	defer b.watchdog.restart()
-	pause(b.watchdog.ctx)
+	pause(b.watchdog.ctx) // lets the caller of Put slow the upload down; see WithPause
 	return f()
 }
 

@@ -39,7 +39,7 @@ func (c *checksums) digest(ctx context.Context, part *io.SectionReader) (d diges
 	if needsMD5 {
 		hashes = io.MultiWriter(crcHash, md5Hash)
 	}
-	body := pausingReader{ctx, rewound(part)}
+	body := pausingReader{ctx, rewound(part)} // lets the caller of Put slow the upload down; see WithPause
 	_, err = copyAll(hashes, &sizeChecker{body: body, size: part.Size()})
 	if !refused {
 		d.crc = base64.StdEncoding.EncodeToString(crcHash.Sum(nil))

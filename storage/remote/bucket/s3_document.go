@@ -31,7 +31,8 @@ type document struct {
 	}
 }
 
-// checkDocument checks that a body is the XML result of the request, or S3's own error for the status 404.
+// checkDocument checks that a body is the XML result of the request, or S3's own error for the status 404. minio-go would accept any
+// XML as the result.
 func checkDocument(request *http.Request, status int, body []byte) error {
 	d, err := parseDocument(body)
 	if err != nil {

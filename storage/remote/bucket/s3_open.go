@@ -61,6 +61,7 @@ func (b *s3) connect(endpoint *url.URL, region string) (err error) {
 	dualstack := strings.Contains(host, ".dualstack.") || envIsTrue("AWS_USE_DUALSTACK_ENDPOINT")
 	// With TLS or within this host, uploads are not damaged in transit, so the store need not confirm their checksums.
 	b.checksums.safePath = secure || endpoint.Hostname() == "localhost" || net.ParseIP(endpoint.Hostname()).IsLoopback()
+	// watchedTransport ends requests that make no progress, and checkedTransport refuses malformed responses.
 	watched := &watchedTransport{next: b.transport, attemptTimeout: b.settings.AttemptTimeout}
 	var transport http.RoundTripper = checkedTransport{watched}
 	if choosesHost(endpoint) {

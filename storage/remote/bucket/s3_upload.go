@@ -40,7 +40,7 @@ func (b *s3) sendChecked(
 		var storeCRC string
 		err = b.call(ctx, func(ctx context.Context) (err error) {
 			body := rewound(part)
-			storeCRC, err = send(withSection(ctx, body), body, sums)
+			storeCRC, err = send(withSection(ctx, body), body, sums) // withSection lets the connection use sendfile(2)
 			return err
 		})
 		again, err := b.checksums.check(sums, storeCRC, err)

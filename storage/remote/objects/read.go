@@ -51,7 +51,7 @@ func (s *Store) ReadIndex(ctx context.Context, segment *remote.Segment, m *Manif
 	if m.checksums != nil && m.checksums[kind] != checksum(index) {
 		return nil, s.damaged(objectKey, fmt.Errorf("the checksum of the %v is wrong", kind))
 	}
-	if index, err = m.key.open(index); err != nil {
+	if index, err = m.key.open(index); err != nil { // decrypts, if the segment is encrypted
 		return nil, s.damaged(objectKey, fmt.Errorf("the %v: %w", kind, err))
 	}
 	return index, nil
@@ -131,7 +131,7 @@ func (d *chunkDecoder) next() ([]byte, error) {
 	if _, err := io.ReadFull(d.body, chunk); err != nil {
 		return nil, err
 	}
-	chunk, err := d.manifest.key.open(chunk)
+	chunk, err := d.manifest.key.open(chunk) // decrypts, if the segment is encrypted
 	if err == nil && c.compressed {
 		chunk, err = d.store.zstd.decompress(d.buffers.original, chunk)
 	}

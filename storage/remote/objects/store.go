@@ -54,7 +54,7 @@ type Store struct {
 	bucket   bucket.Bucket
 	settings remoteconfig.Objects
 	keyPairs keyPairs
-	uploads  budget.Rate
+	uploads  budget.Rate // limits the bytes per second of all uploads
 	zstd     zstdPool
 }
 

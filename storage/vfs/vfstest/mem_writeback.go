@@ -18,7 +18,7 @@ func (m *Mem) WriteBackOld(rng *rand.Rand, delay time.Duration) {
 // WriteBackAll makes everything durable, like the command sync.
 func (m *Mem) WriteBackAll() { m.writeBackUpTo(time.Now(), time.Now) }
 
-// writeBackUpTo makes the changes of names up to oldest durable. upTo returns that time for the content of each file.
+// writeBackUpTo makes the changes of names up to oldest durable. For the content of each file, it calls upTo to get the limit.
 func (m *Mem) writeBackUpTo(oldest time.Time, upTo func() time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

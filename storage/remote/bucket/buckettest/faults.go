@@ -16,7 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// This file adds failures to what serveKind does.
+// serveKind handles a request normally. This file adds failures.
 
 // Fault is a way in which the server fails. No fault changes a stored object.
 type Fault string
