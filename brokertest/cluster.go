@@ -124,7 +124,7 @@ func (c *Cluster) start(ctx context.Context, dir string) (err error) {
 	if err := c.createTopics(ctx); err != nil {
 		return err
 	}
-	return c.settle(ctx, c.options.topics...)
+	return c.settle(ctx, c.options.topics...) // waits until the metadata of each broker is complete
 }
 
 // stop stops everything, and shows the log if the test has failed.

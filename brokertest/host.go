@@ -23,7 +23,7 @@ type host struct {
 	dir     string
 	cluster *Cluster
 	broker  runningBroker // nil while it is stopped
-	process *process      // of the broker; nil without the option AllowFaults
+	process *process      // lets the broker crash; nil without the option AllowFaults
 
 	ports   map[string]int // by listener, once they are known
 	clients string         // host:port for clients

@@ -8,6 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
+// tail keeps the end of the brokers' log, for the output of a failed test.
 type tail struct {
 	mu      sync.Mutex
 	text    []byte

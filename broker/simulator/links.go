@@ -8,7 +8,7 @@ func (c *Cluster) anyLink(rnd *rand.Rand) (from, to string) {
 	others := []string{ZooKeeperHost, ClientHost}
 	for _, other := range c.Nodes {
 		if other != n {
-			others = append(others, other.Name(), other.Name())
+			others = append(others, other.Name(), other.Name()) // twice, so that links between brokers are likelier
 		}
 	}
 	from, to = n.Name(), others[rnd.IntN(len(others))]
@@ -21,7 +21,7 @@ func (c *Cluster) anyLink(rnd *rand.Rand) (from, to string) {
 	return from, to
 }
 
-// AllLinks returns the directions between a broker and some or all others.
+// AllLinks returns both directions between a broker and each other host for which the function with returns true.
 func (c *Cluster) AllLinks(n *Node, with func(host string) bool) [][2]string {
 	var ways [][2]string
 	for _, other := range c.hosts() {

@@ -26,23 +26,23 @@ type groupMember struct {
 	number      int
 	rnd         *rand.Rand
 	wire        *Wire
-	coordinator int32 // 0 while it is not known
-	asked       question
+	coordinator int32    // 0 while it is not known
+	asked       question // the state when the last request was sent
 
 	id         string
 	generation int32
-	joined     int32 // the leadership in which it was told of its generation
+	joined     int32 // the coordinator's leader epoch when it was told of its generation
 	before     int32 // the generation before, in which it had the same id, or noGeneration
 	leader     string
 	others     []string // all members, if it leads
 	protocol   string
-	again      byte // changes when the group has to rebalance
+	again      byte // part of its subscription; a change makes the group rebalance
 	owned      []int32
-	position   [MainPartitionCount]int64
+	position   [MainPartitionCount]int64 // the last offset that it has fetched or sent for each partition
 
-	told   membership // guarded by the group's mutex
-	failed map[string]int
-	calm   atomic.Bool // it neither leaves nor has the group rebalance
+	told   membership     // guarded by the group's mutex
+	failed map[string]int // counts the errors by their text
+	calm   atomic.Bool    // it does not leave or cause a rebalance at random
 }
 
 // membership is the state of a member for the checks.
@@ -177,7 +177,7 @@ func (m *groupMember) sync() error {
 		return err
 	}
 	m.owned = nil
-	if len(resp.MemberAssignment) > 0 { // else the leader did not know of it
+	if len(resp.MemberAssignment) > 0 { // otherwise the leader did not know of this member
 		var a kmsg.ConsumerMemberAssignment
 		if err := a.ReadFrom(resp.MemberAssignment); err != nil {
 			m.g.cluster.Violation("%s was assigned %x: %v", m.name(), resp.MemberAssignment, err)
@@ -260,7 +260,7 @@ func (m *groupMember) resume(stop <-chan struct{}) error {
 	return nil
 }
 
-// noGeneration is the state before the first generation.
+// noGeneration means that the member has no earlier generation for late to use.
 const noGeneration = -1
 
 // late sometimes sends a request of the previous generation, like a delayed one. A coordinator that
@@ -276,7 +276,7 @@ func (m *groupMember) late() {
 	switch m.rnd.IntN(6) {
 	case 0:
 		if len(m.owned) == 0 {
-			return // and would commit nothing
+			return // it would commit nothing
 		}
 		what, err = "commit", m.commit()
 	case 1:
@@ -303,7 +303,7 @@ func (m *groupMember) work(stop <-chan struct{}) error {
 			switch m.rnd.IntN(80) {
 			case 0:
 				return m.leave()
-			case 1: // its process is gone, and another comes
+			case 1: // act like a crash: come back as a new member
 				m.wire.Close()
 				m.id = ""
 				return nil
@@ -321,11 +321,13 @@ func (m *groupMember) work(stop <-chan struct{}) error {
 		}
 		switch {
 		case err == nil:
+		// Like a real consumer, sometimes commit once more before joining again.
 		case errors.Is(err, kerr.RebalanceInProgress) && !commits && m.rnd.IntN(2) == 0:
 			if m.unknown(m.commit()) {
 				m.again++
 			}
 			return err
+		// The commit may still arrive. Force a new generation, in which it has no effect.
 		case m.unknown(err) && commits:
 			m.again++
 			return err

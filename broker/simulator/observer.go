@@ -14,7 +14,7 @@ type Observer struct {
 	cluster *Cluster
 
 	mu        sync.Mutex
-	epochs    [MainPartitionCount]int32 // the newest that a response had
+	epochs    [MainPartitionCount]int32 // the newest leader epoch that a response had
 	latest    [MainPartitionCount]int64 // the highest end that was reported
 	responses int                       // the number of reported ends
 }
@@ -73,8 +73,8 @@ func (o *Observer) ended(broker int32, ends []reportedEnd, floor [MainPartitionC
 	}
 }
 
-// Run asks one broker for end offsets until stop is closed. As clients do, it sends the latest leader
-// epoch of any response. A replaced leader that cannot know this then does not respond.
+// Run asks one broker for end offsets until stop is closed. As clients do, it sends the latest leader epoch of any response. So a
+// leader that has not learnt of its successor reports no offset.
 func (o *Observer) Run(broker int32, stop <-chan struct{}) {
 	w := o.cluster.NewWire()
 	defer w.Close()

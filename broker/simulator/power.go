@@ -25,7 +25,7 @@ func (c *Cluster) LosePowerAlone(n *Node) bool {
 	return c.AwaitSettled() && ok
 }
 
-// PowerLosses lose data that was not synced.
+// PowerLosses are the faults in which one broker loses data that was not synced.
 var PowerLosses = []Fault{
 	{Odds: 3, Name: "loses its power", Cause: func(c *Cluster, rnd *rand.Rand) (string, func()) {
 		n := c.RandomNode(rnd)
@@ -40,7 +40,7 @@ var PowerLosses = []Fault{
 	}},
 }
 
-// AllPowerLosses lose data that was not synced on all brokers at the same time.
+// AllPowerLosses is the same for all brokers at once.
 var AllPowerLosses = []Fault{
 	{Odds: 2, Name: "all lose their power", Cause: func(c *Cluster, rnd *rand.Rand) (string, func()) {
 		for _, n := range c.Nodes {

@@ -21,7 +21,7 @@ import (
 type process struct {
 	cluster *Cluster
 	node    *Node
-	boot    int
+	boot    int // Node.Boots at the start
 	fs      vfs.FS
 	net     *simnet.Process
 	store   *embeddedStore

@@ -22,14 +22,14 @@ type Producer struct {
 	number    uint32
 	partition int32
 	rnd       *rand.Rand
-	id        int64
+	id        int64 // the producer id
 	wire      *Wire
 
 	mu     sync.Mutex
 	sent   []sentBatch
-	acked  int // batches, all before the others
+	acked  int // sent[:acked] are acknowledged
 	last   error
-	failed map[string]int
+	failed map[string]int // counts the errors by their text
 }
 
 // sentBatch has the records first to first+count−1 of its producer.
@@ -52,6 +52,7 @@ func NewProducer(c *Cluster, number uint32, partition int32) *Producer {
 	}
 }
 
+// window is how many batches may be outstanding.
 const window = 4
 
 // Run produces until stop is closed, and then until everything is acknowledged.
@@ -103,7 +104,7 @@ func (pr *Producer) burst(stop <-chan struct{}) (done bool, err error) {
 	if err := pr.wire.Open(leader); err != nil {
 		return false, err
 	}
-	next := pr.acked // of what is sent over this connection
+	next := pr.acked // the index of the next batch to send over this connection
 	for {
 		stopping := async.IsClosed(stop)
 		for next-pr.acked < window && (next < len(pr.sent) || !stopping) {

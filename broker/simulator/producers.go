@@ -20,7 +20,7 @@ func EndOf(producers []*Producer, partition int32) (end int64) {
 	return end
 }
 
-// ProduceFor runs a producer for each partition for a while. They start from a given number.
+// ProduceFor runs a producer for each partition for a while. The first producer gets the given number, and the others the next ones.
 func (c *Cluster) ProduceFor(number uint32, length time.Duration) (producers []*Producer) {
 	stop := make(chan struct{})
 	for p := range int32(MainPartitionCount) {

@@ -72,8 +72,8 @@ func (c *Cluster) heal() {
 	c.Note("healed")
 }
 
-// reachableSince reports whether brokers and clients have been connected since a time. Messages that a cut
-// link has delayed still arrive for a while after it.
+// reachableSince reports whether brokers and clients have been connected since a time. That excludes simnet.Resend after the last heal,
+// because messages that a cut link has delayed still arrive then.
 func (c *Cluster) reachableSince(since time.Time) bool {
 	return !c.clientsTroubled.Load() && c.healedAt.Load()+int64(simnet.Resend) <= since.UnixNano()
 }

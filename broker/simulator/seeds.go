@@ -13,8 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/testkit/seeds"
 )
 
-// EachSeed runs a simulation with the seeds 1 to all, unless the environment chooses others. Under the race detector
-// and with -short, it stops after some (see race.Every). Each seed has its own bubble. A single seed gets a logger
+// EachSeed runs a simulation once for each seed from 1 on, unless the environment chooses other seeds. The parameter all is the number
+// of seeds, and some replaces it under the race detector and with -short. Each seed has its own bubble. A single seed gets a logger
 // that prints.
 func EachSeed(t *testing.T, some, all uint64, run func(t *testing.T, seed uint64, logger *slog.Logger)) {
 	EachSeedWithoutBubble(t, some, all, func(t *testing.T, seed uint64, logger *slog.Logger) {

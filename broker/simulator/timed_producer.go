@@ -30,7 +30,7 @@ type TimedProducer struct {
 
 	Wire   Wire
 	leader int32
-	asked  int
+	asked  int // counts the requests for metadata
 
 	// Read these results when Run has returned.
 	Longest time.Duration
@@ -112,8 +112,8 @@ func (p *TimedProducer) send(value []byte) error {
 	return kerr.ErrorForCode(resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
 }
 
-// sendWithoutAcks follows the request with one that has a response. After an error, the broker closes the connection
-// instead.
+// sendWithoutAcks sends a request with acks=0, and then ApiVersions. A response to that shows success, because the broker closes the
+// connection if the write fails.
 func (p *TimedProducer) sendWithoutAcks(req *kmsg.ProduceRequest) error {
 	if err := p.Wire.Open(p.leader); err != nil {
 		return err

@@ -37,14 +37,14 @@ type TxnClient struct {
 	// Retries makes it repeat requests until they get a response, as producers do. Otherwise it ends
 	// at the first error after the failpoint.
 	Retries  bool
-	Version2 bool
+	Version2 bool // it uses version 2 of the transaction protocol (KIP-890)
 
 	Wire       *Wire
-	Asks       int32 // the broker that it asks for others
+	Asks       int32 // the broker that it asks for leaders and coordinators
 	producerID int64
 	Epoch      int16
 	sequence   map[protocol.TopicPartition]int32
-	ended      *kmsg.EndTxnResponse // of version 2: it has the epoch of the next transaction
+	ended      *kmsg.EndTxnResponse // with Version2, the last response to EndTxn; it has the epoch of the next transaction
 }
 
 // version returns the version of a request for the client's transactions.
@@ -82,7 +82,7 @@ func (c *TxnClient) Try(what string, attempt func() error) error {
 			return true
 		}
 		c.cluster.Note("%s of %s: %v", what, c.ID, err)
-		c.Asks = c.Asks%int32(len(c.cluster.Nodes)) + 1 // that one may not have heard of what has changed
+		c.Asks = c.Asks%int32(len(c.cluster.Nodes)) + 1 // ask the next broker, because this one's metadata may be old
 		return false
 	})
 	if err != nil {

@@ -20,8 +20,8 @@ type Wire struct {
 	login   func(context.Context, net.Conn) (net.Conn, error)
 	conn    net.Conn // nil while there is none
 	broker  int32
-	id      int32
-	pending []int32 // of requests that wait for their response
+	id      int32   // the last correlation id
+	pending []int32 // the correlation ids of the requests without a response yet
 
 	Timeout  time.Duration // for a connection, and for metadata; 2 s if 0
 	ClientID string        // "simulated" if empty

@@ -26,7 +26,7 @@ func EnsembleConnect() string {
 	return strings.Join(addresses, ",")
 }
 
-// FrontsInTurn is a route to the fronts in a fixed order. The client's own order differs between runs.
+// FrontsInTurn returns a Node.Route that dials the fronts in a fixed order. The ZooKeeper client's own order differs between runs.
 func FrontsInTurn(first int) func(address string) string {
 	addresses := strings.Split(EnsembleConnect(), ",")
 	var dials atomic.Int64

@@ -12,6 +12,7 @@ import (
 // handler returns the handler of all HTTP requests: metrics, health checks and the web console.
 func (s *Server) handler() http.Handler {
 	mux := http.NewServeMux()
+	// s.protected demands a login if the settings ask for one.
 	mux.Handle("/metrics", s.protected(s.serveMetrics))
 	mux.Handle("/healthz", readOnly(serve(s.cfg.Health, Health.Works)))
 	mux.Handle("/readyz", s.protected(serve(s.cfg.Health, Health.Serves)))

@@ -113,9 +113,9 @@ or takes your right to undo the change. Without a terminal, that may need --yes.
 	return add
 }
 
-// addACLs creates the ACLs. It first checks for a "lock-out": the brokers would lose rights that they need, or the user the right
-// to undo the change. Without a lock-out, one connection does all the work. Otherwise addACLs asks for confirmation and then
-// connects again, so that the time until the user answers does not count against --timeout.
+// addACLs creates the ACLs. It first checks for a "lock-out": the brokers would lose rights that they need, or the user the right to
+// undo the change. Without a lock-out, one connection does all the work. Otherwise addACLs asks for confirmation and then connects
+// again, so that the time until the user answers does not count against --timeout.
 func addACLs(cmd *cobra.Command, c *connect.Flags, acls []admin.ACL) error {
 	create := func(ctx context.Context, cl connect.Cluster) error {
 		if err := admin.CreateACLs(ctx, cl, acls); err != nil {

@@ -2,7 +2,8 @@
 // plan of the differences. A plan is a sequence of steps, and the changes within a step do not depend on each other. A run
 // carries out one plan.
 //
-// The packages share and relay define the words of queues and relay topics.
+// A refusal is a difference that no change can remove, such as fewer partitions. A queue is a share group. A relay topic forwards its
+// records to other topics, which are also called its targets. A rule for topics limits what clients may create or change.
 package apply
 
 import (
@@ -144,7 +145,7 @@ func (o options) apply(cmd *cobra.Command, t target, file *declared.File) error 
 	notes := afterErase{cmd.ErrOrStderr(), erase}
 	makePlan := t.plan
 	if o.execute {
-		makePlan = t.settledPlan
+		makePlan = t.settledPlan // first waits until the brokers agree on the ACLs
 	}
 	plan, err := makePlan(ctx, file)
 	if err == nil && o.execute && plan.Changes() > 0 {
@@ -168,7 +169,7 @@ func (o options) apply(cmd *cobra.Command, t target, file *declared.File) error 
 	case o.check:
 		reasons := append(plan.Refusals, errors.New("the cluster differs from the file"))
 		return exit.With(exit.Differs, listErrors(notes, reasons...))
-	case len(plan.Refusals) > 0: // differences that no change can remove, such as fewer partitions
+	case len(plan.Refusals) > 0:
 		return fmt.Errorf("%w. Nothing has changed", listErrors(notes, plan.Refusals...))
 	case o.execute && risk != nil && !o.allowDataLoss:
 		return risk
@@ -233,6 +234,7 @@ func lossError(plan *declared.Plan) error {
 	return nil
 }
 
+// afterErase is a writer that erases the progress line from the terminal before each write.
 type afterErase struct {
 	out   io.Writer
 	erase func()

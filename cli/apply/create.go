@@ -14,7 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
-// create creates a batch of the plan's new topics, or only validates them.
+// create creates a batch of the plan's new topics, or only validates them. mutate calls the function again with the names that the
+// controller has deferred.
 func (r *run) create(ctx context.Context, topics []declared.NewTopic, validateOnly bool) error {
 	var names []string
 	for _, n := range topics {

@@ -11,8 +11,9 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// Before a step, each broker must show the earlier steps. But a firewall may let this host reach only some brokers. A broker that
-// is alive for the cluster, and does not respond before the first change, is "unreachable". It gets a pause in place of the check.
+// unreachablePause is the time that an unreachable broker gets to learn of a step. Before a step, each broker must show the earlier
+// steps. But a firewall may let this host reach only some brokers. A broker that is alive for the cluster, and does not respond before
+// the first change, is "unreachable". It gets a pause in place of the check.
 //
 // A broker that falls silent later is different: something has gone wrong, so it stops the run.
 

@@ -27,7 +27,7 @@ func (r *run) validateAndOrder(ctx context.Context) ([]declared.Step, error) {
 	}
 	err := r.validate(ctx)
 	if !admin.IsDenial(err) { // success, or a failure that no ACL can mend
-		return r.plan.Order(nil), err
+		return r.plan.Order(nil), err // nil: no ACLs have to be moved to the front
 	}
 	grantsForThisUser := r.plan.OwnGrants()
 	if len(grantsForThisUser) == 0 {

@@ -61,7 +61,8 @@ func (o *bucketOptions) check(cmd *cobra.Command) error {
 	return nil
 }
 
-// restoreFromBucket brings back tiered topics from the bucket that has their remote segments.
+// restoreFromBucket brings back tiered topics from the bucket that has their remote segments. bucketrestore.Run does the work, and
+// calls the three functions that are set here.
 func restoreFromBucket(cmd *cobra.Command, settings *config.Settings, o bucketrestore.Options) error {
 	out := cmd.ErrOrStderr()
 	ctx, erase := output.ShowProgress(cmd.Context(), out)

@@ -67,7 +67,7 @@ func withSurvey(cmd *cobra.Command, c *connect.Flags, args []string, run func(co
 	})
 }
 
-// verdict returns the error that sets the exit code. Silence does not count as "no damage".
+// verdict returns the error that sets the exit code. A broker that could not report does not count as "no damage".
 func verdict(open int, unchecked []uncheckedBroker) error {
 	var reasons []string
 	if open > 0 {
@@ -92,7 +92,7 @@ type ListedDamage struct {
 	Unchecked []uncheckedBroker `json:"unchecked"`
 }
 
-// listedDamage is a promised format, so it does not follow the stored one.
+// listedDamage is a type of its own, because this JSON must stay the same when the brokers' format changes.
 type listedDamage struct {
 	Broker    int32     `json:"broker"`
 	Topic     string    `json:"topic"`

@@ -43,6 +43,7 @@ of topics no longer wait for the broker afterwards.
 			ids = append(ids, int32(id))
 		}
 		deletions := &leavingDeletions{brokers: ids, notes: cmd.ErrOrStderr()}
+		// flags.run calls prepare, plan and announce, and starts the moves. It then calls check at their end, or detach with --no-wait.
 		return flags.run(cmd, c, moveJob{
 			prepare: func(ctx context.Context, cl moves.Cluster, s *moves.State) error {
 				if err := checkNoZooKeeper(ctx, cmd, cl, s, ids); err != nil {

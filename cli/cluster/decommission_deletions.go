@@ -81,7 +81,8 @@ func (l *leavingDeletions) topicsOn(broker int32) (topics []string) {
 	return topics
 }
 
-// brokersToPlan leaves out the brokers of which only deletions know. The plan would refuse them as unknown.
+// brokersToPlan leaves out the brokers that do not run, and have replicas only of topics that are being deleted. The plan would refuse
+// them as unknown.
 func (l *leavingDeletions) brokersToPlan(c plan.Cluster) (ids []int32) {
 	for _, id := range l.brokers {
 		runs := slices.ContainsFunc(c.Brokers, func(b plan.Broker) bool { return b.ID == id })
@@ -97,7 +98,8 @@ func (l *leavingDeletions) brokersToPlan(c plan.Cluster) (ids []int32) {
 func (l *leavingDeletions) release(ctx context.Context, cl moves.Cluster) error {
 	for _, id := range l.brokers {
 		err := cl.ReleaseFromDeletions(ctx, id)
-		// A controller without reports cannot release a broker. That is a failure if an earlier one has reported deletions for it.
+		// A controller that does not report deletions, such as Kafka's, cannot release a broker. That is a failure only if an earlier
+		// controller has reported deletions that need this broker.
 		if errors.Is(err, admin.ErrNoReports) && len(l.topicsOn(id)) == 0 {
 			continue
 		}

@@ -20,8 +20,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file makes the internal topics as safe as the cluster allows. That is a command of its own, and no part of "balance": a
-// low value may be the operator's decision, and a topic does not show whether it is.
+// This file makes the internal topics as safe as the cluster allows. That is a command of its own, and no part of "balance": few
+// replicas may be the operator's decision, and a topic does not show whether they are.
 
 func replicateInternalTopicsCommand(c *connect.Flags) *cobra.Command {
 	cmd := &cobra.Command{
@@ -102,8 +102,8 @@ func wantedReplicas(out io.Writer, s *moves.State, choices internaltopic.Choices
 	return replicas
 }
 
-// planMinISR returns the increases of min.insync.replicas for internal topics that will have these numbers of replicas. It says
-// where a choice of the operator prevents one.
+// planMinISR returns the increases of min.insync.replicas for internal topics that will have these numbers of replicas. It warns where
+// a choice of the operator prevents one. choices has what the brokers' properties say about these topics.
 func planMinISR(
 	ctx context.Context, out io.Writer, cl moves.Cluster, choices internaltopic.Choices, replicas map[string]int,
 ) (raises []plan.MinISRChange, err error) {
@@ -125,7 +125,7 @@ func planMinISR(
 		isChosen := internaltopic.InheritsMinInSync(topic) && current.Source == kmsg.ConfigSourceDynamicTopicConfig
 		switch {
 		case current.Value >= internaltopic.MinInSync(replicas[topic]):
-		case isLowered: // for moves whose command was interrupted; the end of this one restores the value
+		case isLowered: // an interrupted command has lowered it for its moves; this command restores it at its end
 		case isChosen:
 			output.Warn(out, fmt.Sprintf("topic %s keeps min.insync.replicas=%d, because it is set for this topic. "+
 				"To raise it, use gracchus config alter topic", topic, current.Value))

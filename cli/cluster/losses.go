@@ -77,7 +77,7 @@ func runLosses(ctx context.Context, cmd *cobra.Command, c *connect.Flags, cl con
 	if q.Acknowledge == "" {
 		list, err = reports.List(ctx, q)
 	} else {
-		list, err = reports.Ask(ctx, q)
+		list, err = reports.Ask(ctx, q) // removes the reports
 	}
 	switch {
 	case errors.Is(err, admin.ErrNoReports):
@@ -176,7 +176,7 @@ type ListedLosses struct {
 	Losses []listedLoss `json:"losses"`
 }
 
-// listedLoss is a promised format, so it does not follow the stored one.
+// listedLoss is a type of its own, because this JSON must stay the same when the brokers' format changes.
 type listedLoss struct {
 	Kind            string    `json:"kind"`
 	Topic           string    `json:"topic"`

@@ -111,6 +111,7 @@ type ExecutedPlan struct {
 	ThrottledBrokers []int32 `json:"throttledBrokers"` // brokers that were down at the end, so their throttle could not be removed
 }
 
+// run makes the job's plan, shows it, and carries it out with --execute.
 func (f *PlanFlags) run(cmd *cobra.Command, c *connect.Flags, job moveJob) error {
 	rate, err := parseThrottle(f.throttle)
 	if err != nil {
@@ -190,7 +191,7 @@ func (f *PlanFlags) carryOut(ctx context.Context, cmd *cobra.Command, cl moves.C
 	progressCtx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
 	defer erase()
 	mover := moves.NewMover(cl)
-	unsaved, err := mover.Start(progressCtx, result.Plan, result.Throttle)
+	unsaved, err := mover.Start(progressCtx, result.Plan, result.Throttle) // unsaved: raises of min.insync.replicas that a later "cluster resume" would not find
 	if err != nil {
 		return explainEarlyInterruption(ctx, err)
 	}

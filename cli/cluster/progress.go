@@ -26,7 +26,7 @@ import (
 func finishMoves(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, begun []plan.Move, ended []plan.ID) ([]int32, error) {
 	view := newMoveView(cmd.ErrOrStderr(), begun)
 	err := cl.Follow(ctx, func(p moves.Progress) { view.show(time.Now(), p) })
-	view.screen.Print("")
+	view.screen.Print("") // erases the progress line
 	if err != nil {
 		if ctx.Err() == nil { // a failure, and not an interruption
 			fmt.Fprintln(cmd.ErrOrStderr(), "The moves continue with their throttle. Finish with gracchus cluster resume.")
@@ -40,7 +40,7 @@ func finishMoves(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, begu
 	}
 	progressCtx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
 	defer erase()
-	if err := cl.Confirm(progressCtx, begun); err != nil {
+	if err := cl.Confirm(progressCtx, begun); err != nil { // waits until all brokers know the new replicas
 		return nil, err
 	}
 	if err := cl.Elect(progressCtx, append(idsOfMoves(begun), ended...)); err != nil {

@@ -105,8 +105,8 @@ type scrubbedDirectory struct {
 	Percent   int        `json:"percent"`
 	Checked   *time.Time `json:"checked"`
 	Overdue   bool       `json:"overdue"`
-	Incidents int        `json:"incidents"`
-	Replace   bool       `json:"replace"`
+	Incidents int        `json:"incidents"` // how often it had damage in the last 30 days
+	Replace   bool       `json:"replace"`   // the disk should be replaced
 	Error     string     `json:"error"`
 }
 

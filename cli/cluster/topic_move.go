@@ -97,7 +97,7 @@ func AlterReplicationFactor(cmd *cobra.Command, c *connect.Flags, flags *PlanFla
 func minISRWarnings(s *moves.State, factor int) (warnings []string) {
 	for _, p := range s.Partitions {
 		replicas := len(p.Replicas)
-		isKeptWritable := protocol.IsOwnTopic(p.Topic) // see moves.MinISRKeeper
+		isKeptWritable := protocol.IsOwnTopic(p.Topic) // the command lowers min.insync.replicas of an internal topic during its move
 		switch {
 		case factor < replicas && factor == p.MinISR && factor > 1:
 			warnings = append(warnings, fmt.Sprintf("topic %s has min.insync.replicas=%d, so with %[2]d replicas it refuses writes with acks=all "+

@@ -122,7 +122,7 @@ func moveBetweenDisks(ctx context.Context, cmd *cobra.Command, cl moves.Cluster,
 	if err == nil {
 		view := newMoveView(cmd.ErrOrStderr(), nil) // without a list of moves, the view takes its totals from the progress reports
 		err = cl.FollowDiskMoves(ctx, broker, planned, func(p moves.Progress) { view.show(time.Now(), p) })
-		view.screen.Print("")
+		view.screen.Print("") // erases the progress line
 	}
 	if err != nil && ctx.Err() != nil {
 		return exit.Errorf(exit.Failed, "interrupted; the moves continue: the same command follows them again")

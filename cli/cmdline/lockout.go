@@ -8,8 +8,8 @@ import (
 
 // ConfirmLockout asks before a change of ACLs locks out the brokers or the user. It returns nil if the change may go on.
 //
-// A lockout is "planned" if some user can still undo it, and "accidental" if nobody is known to be able to. On a terminal, both
-// get the same question. Without a terminal, as in a script, Confirm goes on, but Agree fails unless --yes is given.
+// A lockout is reversible if some user can still undo it, and irreversible if nobody is known to be able to. On a terminal, both get
+// the same question. Without a terminal, as in a script, Confirm goes on, but Agree fails unless --yes is given.
 func ConfirmLockout(cmd *cobra.Command, lockout admin.Lockout) error {
 	const question = "Change the ACLs despite the lock-out?"
 	switch lockout {

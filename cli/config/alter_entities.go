@@ -39,7 +39,7 @@ func (o outcome) print(cmd *cobra.Command, what string, set []admin.Property, re
 
 // alterConfigs changes the settings of a topic, a group or a broker, or the levels of loggers.
 func alterConfigs(ctx context.Context, cl connect.Cluster, r admin.Resource, written []admin.Property, remove []string) (outcome, error) {
-	set, err := admin.ParseValues(written)
+	set, err := admin.ParseValues(written) // converts values with units, such as 7d, to plain numbers
 	if err != nil {
 		return outcome{}, err
 	}
@@ -68,8 +68,8 @@ func alterConfigs(ctx context.Context, cl connect.Cluster, r admin.Resource, wri
 	return done, nil
 }
 
-// alterGroup changes the settings of a group. The group may be a queue, so package queues checks the change, and makes it. wish
-// describes the change.
+// alterGroup changes the settings of a group. The group may be a queue (a share group), so package queues checks the change, and makes
+// it. wish describes the change.
 func alterGroup(ctx context.Context, cl connect.Cluster, wish queues.Wish) (outcome, error) {
 	plan, err := queues.PlanChange(ctx, cl.Client.Client, wish)
 	if err != nil {

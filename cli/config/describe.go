@@ -21,8 +21,8 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 )
 
-// A part of an entity that is not named means all resources of its kind. A broker that is named "" means the settings that apply to
-// all brokers.
+// An entity is a list of parts, each with a kind and perhaps a name, as in "user alice client app". A part without a name means all
+// resources of its kind. A broker that is named "" means the settings that apply to all brokers.
 
 // Described is a resource of "config describe --json".
 type Described struct {

@@ -60,7 +60,7 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) *checku
 	visiting.Wait()
 	r.Problems = append(r.Problems, dead...)
 	r.Good = append(r.Good, found.Good...)
-	// These evictions are over, so they are no problems.
+	// An eviction is the removal of a failed broker from the cluster. These are over, so they are no problems.
 	for _, eviction := range found.Evictions {
 		r.good("Earlier: %s", eviction)
 	}

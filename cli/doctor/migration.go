@@ -42,7 +42,7 @@ type migration struct {
 	ignoredTopicSettings map[string]bool
 	// The following lists have the topics that use features which Kafka 3.9 lacks. They matter on the way back to Kafka.
 	relays              []string // sorted
-	following, promoted []string
+	following, promoted []string // the copies that a mirror still fills, and those that have become writable
 	// deadLetterTopics lists the topics that have the setting for dead letters, with any value. It is sorted.
 	deadLetterTopics []string
 	// newerTopics lists the topics that have one of diagnose.NewerTopicSettings, which come from Kafka 4.4. It is sorted.

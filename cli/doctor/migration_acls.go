@@ -10,7 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// examineNetworkACLs reports the ACLs for networks, which gain or lose their effect when the brokers are replaced.
+// examineNetworkACLs reports the ACLs whose host is a network, such as 10.0.0.0/8. Kafka 3.9 does not match them, so they gain or lose
+// their effect when the brokers are replaced.
 func (m *migration) examineNetworkACLs(live []zkmeta.BrokerRegistration) {
 	const what = "ACLs for networks"
 	if m.cfg.Settings.Broker().Authorizer.ZooKeeper != nil {

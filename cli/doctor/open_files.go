@@ -25,7 +25,7 @@ func (m *hostReport) examineOpenFiles(ctx context.Context, b *config.Broker) {
 			m.skip("open files", errors.Join(err, limitErr))
 			return
 		}
-		used = -1
+		used = -1                           // unknown
 		most = int64(min(limit.Cur, 1<<62)) // the value for "unlimited" may not fit into an int64
 	}
 	ifNoProblem := fmt.Sprintf("The broker may open %d files.", most)

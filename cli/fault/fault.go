@@ -1,4 +1,4 @@
-// Package fault has the command "fault".
+// Package fault has the command "fault", with which a test makes brokers lose, refuse or delay responses, or crash.
 package fault
 
 import (

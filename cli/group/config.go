@@ -20,8 +20,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
-// groupConfigCommand returns the command "group config". It turns its flags into a [queues.Wish], which lists the requested
-// changes. It then makes these changes, and shows the settings.
+// groupConfigCommand returns the command "group config".
 func groupConfigCommand(c *connect.Flags) *cobra.Command {
 	var f groupSettingsFlags
 	var namesToDelete []string

@@ -104,7 +104,7 @@ func describeGroup(ctx context.Context, cl connect.Cluster, name string) (Descri
 	if omitted := lag.UncommittedText(); omitted != "" { // the lag leaves out partitions without a committed offset
 		g.warnings = append(g.warnings, fmt.Sprintf("group %s: %s", name, omitted))
 	}
-	losses, unknownFacts := admin.GroupLosses(ctx, cl.Client.Client, found, lag)
+	losses, unknownFacts := admin.GroupLosses(ctx, cl.Client.Client, found, lag) // records that the group has missed, and what could not be read
 	for _, p := range losses {
 		g.warnings = append(g.warnings, p.What+" "+p.Do)
 	}

@@ -39,6 +39,8 @@ type resendFlags struct {
 	filter    letterFilterFlags
 }
 
+// queueResendCommand returns the command "group resend-dead-letters". It configures and runs a deadletters.Resender. That produces the
+// failed records again, and gives each letter an Outcome: sent, or the reason why not.
 func queueResendCommand(c *connect.Flags) *cobra.Command {
 	var f resendFlags
 	resend := cmdline.WithJSON(&cobra.Command{

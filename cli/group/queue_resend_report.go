@@ -15,7 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// ResendReport is the output of "group resend-dead-letters --json".
+// ResendReport is the output of "group resend-dead-letters --json". A letter's Outcome says that it was sent back, or why not.
 type ResendReport struct {
 	Group    string                        `json:"group"`
 	Topic    string                        `json:"deadLetterTopic"`

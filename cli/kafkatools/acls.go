@@ -109,7 +109,7 @@ func addACLs(c *call) error {
 	}
 	existed := map[string]bool{}
 	for _, a := range before {
-		existed[output.Printable(resourceText(a)+entryText(a))] = true // the table has escapes too
+		existed[output.Printable(resourceText(a)+entryText(a))] = true // the lines of the table below are escaped in the same way
 	}
 	var added []admin.ACL
 	for line := range strings.Lines(string(table)) {

@@ -20,7 +20,7 @@ import (
 type call struct {
 	*options
 	cmd     *cobra.Command // has the context, and the standard input and output
-	stdout  io.Writer      // the standard output without the checkedOutput of cmd, for the commands that keep running
+	stdout  io.Writer      // for commands that keep running; unlike the output of cmd, it does not remember write errors
 	newRoot func() *cobra.Command
 	reached *connect.Flags // the result of awaitBroker, or nil
 }

@@ -93,7 +93,7 @@ func withKafkaExitCode(err error) error {
 }
 
 func runTool(c *call, name string, args []string) (err error) {
-	if name == runClass {
+	if name == runClass { // kafka-run-class names the tool by its Java class
 		name, args, err = toolOfClass(args)
 		if err != nil {
 			return err
@@ -119,9 +119,10 @@ func runTool(c *call, name string, args []string) (err error) {
 	return tools[name].run(c)
 }
 
-// checkClientCall reports the parts of a call that a client of the cluster would drop. They may have been meant to secure the connection.
+// checkClientCall reports the options and arguments that a tool would ignore when it connects to the cluster. They may have been meant
+// to secure the connection.
 func checkClientCall(c *call, t tool) error {
-	if !strings.HasPrefix(t.valueOptions, connectionOptions) {
+	if !strings.HasPrefix(t.valueOptions, connectionOptions) { // the tool is no client
 		return nil
 	}
 	if files := c.given(clientFileOptions...); len(files) > 1 {
