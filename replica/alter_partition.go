@@ -108,7 +108,7 @@ func (a *isrProposals) buildRequest(proposals []proposal) (*kmsg.AlterPartitionR
 	req.BrokerID = a.broker
 	req.BrokerEpoch = a.brokerEpoch()
 	index := make(map[proposalKey]int, 2*len(proposals))
-	topics := map[string]int{}
+	topics := map[string]int{} // the position of each topic in req.Topics, for TopicEntry
 	for n, proposed := range proposals {
 		tp := proposed.tracker.roleState.tp
 		id := proposed.role.log.Metadata.TopicID()

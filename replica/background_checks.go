@@ -60,7 +60,7 @@ func (r *Replicas) watchBrokers(ctx context.Context) {
 func (r *Replicas) brokersChanged(before brokerStatus, current *cluster.Snapshot) {
 	for _, b := range before.registered {
 		if _, alive := current.Broker(b.ID); !alive {
-			r.fetchers.interruptFrom(b.ID)
+			r.fetchers.interruptFrom(b.ID) // a dead leader may never close its connections
 			// This broker may now be alone in an ISR. If it then loses committed records in a crash, the saved high watermark
 			// shows the loss. The absent broker may still have those records.
 			r.store.SaveHighWatermarksSoon()

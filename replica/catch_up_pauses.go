@@ -36,8 +36,8 @@ func (f *fetcher) resumeCatchUp(now time.Time) {
 // partitions may have nothing to fetch.
 const queuedMaxWaitMS = 5
 
-// limitForCatchUp lets a request wait no longer than the pause lasts, and bounds the bytes that are fetched before the next
-// pause. It also resets the counts of the last response.
+// limitForCatchUp lets a request wait no longer than the pause lasts, and bounds the bytes that are fetched before the next pause. It
+// also resets the counts of the last response.
 func (f *fetcher) limitForCatchUp(req *kmsg.FetchRequest, now time.Time) {
 	b := &f.backlogs
 	inSyncBytes := b.lastResponse.inSyncBytes

@@ -55,8 +55,8 @@ type Config struct {
 	Restore      RestoreGuard // protects logs after the metadata was restored from a backup; optional
 	// RecordLosses durably stores reports about lost records. It may block, and may get the same loss again. Optional.
 	RecordLosses func(context.Context, []replicastatus.Loss) error
-	// StoreLostTails takes the place of RecordLosses for partitions that a mirror copies again. It lists them in the setting
-	// mirrorconfig.TopicLost, and gives the logs time to get that. Only a broker with mirrors needs it.
+	// StoreLostTails takes the place of RecordLosses for partitions whose lost last records a mirror will copy again. It lists them in
+	// the setting mirrorconfig.TopicLost, and gives the logs time to get that setting. Only a broker with mirrors needs it.
 	StoreLostTails func(context.Context, []replicastatus.Loss) error
 	Logger         *slog.Logger // nil discards all messages
 }

@@ -1,7 +1,7 @@
 package replica
 
-// A replica acknowledges only the offsets that are "covered": synced, or below the log's stored limit (commitlog.Limit). The limit
-// is renewed in the background, so nearly all offsets are covered at once. This file has what a leader does for the others.
+// A replica acknowledges only the offsets that are "covered": synced, or below the log's stored limit (commitlog.Limit). The limit is
+// renewed in the background, so nearly all offsets are covered at once. This file has what a leader does for offsets that are not.
 
 // needsCover reports whether the log has records that wait for a higher offset limit.
 func (r *role) needsCover() bool {
@@ -29,9 +29,9 @@ func (c *Committer) awaitCover(r *role, upTo int64) error {
 func (c *Committer) NotifyCovered(offset int64, epoch int32, notify func(error)) (cancel func() bool, done bool) {
 	cancel, done = c.await(&c.uncovered, (*role).coveredEnd, offset, epoch, notify)
 	if done {
-		c.updateHighWatermark() // the syncer may come later than the producer's next request
+		c.updateHighWatermark() // now, because the syncer may do it only after the producer's next request
 	} else {
-		c.shared.syncer.request(c) // the append has not asked for a limit if that was lowered only afterwards, as for an idle log
+		c.shared.syncer.request(c) // the limit may have been lowered after the append, as for an idle log
 	}
 	return cancel, done
 }

@@ -92,7 +92,7 @@ func (p *Partition) advanceLogStart(offset int64, ledSince int32) (target, lowWa
 		return -1, -1, fmt.Errorf("delete records of %v below %d, the high watermark is %d: %w", p.tp, offset, hw, kerr.OffsetOutOfRange)
 	}
 	if fromClient {
-		r.log.Retention.NoteRecordsEnd(offset)
+		r.log.Retention.NoteRecordsEnd(offset) // for reports on what consumers have missed (log_start.go)
 	}
 	if err := r.log.Retention.AdvanceStartOffset(offset); err != nil {
 		return -1, -1, p.roleState.translateLogError(err)

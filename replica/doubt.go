@@ -92,7 +92,7 @@ func describeLog(p *Partition, log *commitlog.Log) logend.Log {
 	described := p.shared.doubts.describe(log)
 	described.Waits = p.roleState.Load().pendingElection != nil
 	described.Waited = p.roleState.electionStopwatch.elapsed()
-	known := p.knownLeaderEpoch() // after the log's end, so that a new leader cannot have come in between
+	known := p.knownLeaderEpoch() // read after the log's end, so that it includes the epoch of a leader that came in between
 	described.HasFutureEpoch = known >= 0 && described.End.Epoch > known
 	return described
 }

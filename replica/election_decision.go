@@ -45,7 +45,8 @@ func (e *elections) decide(
 	return accepted, waiting, successions
 }
 
-// gapAfter returns the gap that the leader of a decision must append.
+// gapAfter returns the gap that the leader of a decision must append. It needs none if an intact replica has confirmed that its log has
+// all committed records.
 func gapAfter(d election.Decision, facts election.Partition) election.Gap {
 	if d.Confirmed {
 		return election.Gap{}
@@ -68,10 +69,11 @@ func (e *elections) collectFacts(p *Partition, r *role, view *cluster.Snapshot, 
 	metadata, found := view.Partition(p.tp)
 	facts.State.AfterUnclean = found && metadata.AfterUnclean
 	if !found || metadata.PartitionEpoch != r.partitionEpoch {
-		// The metadata does not show this election. Without it, the ELR is empty, and every registered replica counts as online.
+		// The metadata does not show this election. Without it, no replica outside of the ISR is eligible, and every registered replica
+		// counts as online.
 		metadata = &cluster.Partition{}
 	}
-	facts.State.ELR = metadata.ELR
+	facts.State.ELR = metadata.ELR // the eligible leader replicas (KIP-966)
 	for id, response := range responses {
 		if response.Err == nil {
 			facts.Logs[id] = response.Log
@@ -115,6 +117,7 @@ func (e *elections) becomeLeader(a acceptance) bool {
 		}
 		leaderRole := *elected // a copy, because roles are immutable
 		switch {
+		// A tiered log gets its gap only when the end of its remote records is known.
 		case a.gap.Exists() && a.remedy == appendLater:
 			leaderRole.laterGap = p.roleState.postponeGap(elected.log, a.gap)
 		case a.confirmed || a.gap.Exists():

@@ -23,8 +23,9 @@ import (
 // replica whose log is in doubt, for example after a power failure, first asks the other replicas where their logs end. Then it
 // leads, waits, or declines in favour of a better replica, its successor.
 //
-// Only the elected replica decides, so this works with Kafka's controller too. The controller learns the outcome from the
-// response to a LeaderAndIsr request. To report a new outcome, the broker asks it to send that request again.
+// Only the elected replica decides, so this works with Kafka's controller too. The controller learns the outcome from the response to a
+// LeaderAndIsr request. To report a new outcome, the broker asks it to send that request again. An election that needs only a gap, and
+// no comparison, is pending here too (gap.go).
 //
 // This file has the loop that asks. election_decision.go acts on the answers.
 

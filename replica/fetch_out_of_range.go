@@ -40,7 +40,7 @@ func (f *fetcher) resetOffset(ctx context.Context, fp *fetchedPartition) error {
 		return nil
 	}
 	if end < fp.sentPosition.offset && f.objects(fp, end) {
-		f.watchDoubt(fp) // a log in doubt does not match the leader's
+		f.watchDoubt(fp) // the follower has objected, so a log in doubt must be compared anew
 		return nil
 	}
 	f.logger.Info("the log ends outside of the leader's log",

@@ -72,8 +72,8 @@ func (f *fetcher) applyData(fp *fetchedPartition, resp *kmsg.FetchResponseTopicP
 		f.truncateDiverging(fp, Divergence{d.Epoch, d.EndOffset})
 		return
 	}
-	fp.isOverruled = false
-	lagBefore := fp.partition.replicator.lag.Load()
+	fp.isOverruled = false                          // the leader has accepted the fetch, so the follower may object again
+	lagBefore := fp.partition.replicator.lag.Load() // how many committed records the log lacked before this response
 	if record.AnyWantsSync(resp.RecordBatches, fp.partition.internal) {
 		fp.wantsSync = true
 	}
@@ -99,7 +99,7 @@ func (f *fetcher) applyData(fp *fetchedPartition, resp *kmsg.FetchResponseTopicP
 // truncateDiverging truncates a log that diverges from the leader's. d is the leader's report of the divergence.
 func (f *fetcher) truncateDiverging(fp *fetchedPartition, d Divergence) {
 	if f.objects(fp, divergingOffset(fp.role.log, d)) {
-		f.watchDoubt(fp) // a log in doubt does not match the leader's
+		f.watchDoubt(fp) // the follower has objected, so a log in doubt must be compared anew
 		return
 	}
 	err := fp.partition.replicator.applyDivergence(fp.role, d)
@@ -212,7 +212,7 @@ func (f *fetcher) sync() {
 	f.unsynced = f.unsynced[:0]
 }
 
-// makeAcknowledgeable is that of the role, but also syncs the batches of record.AnyWantsSync.
+// makeAcknowledgeable is like role.makeAcknowledgeable, but always syncs a log with batches that ask for it (wantsSync).
 func (fp *fetchedPartition) makeAcknowledgeable() error {
 	if !fp.wantsSync {
 		return fp.role.makeAcknowledgeable()

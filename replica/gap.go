@@ -18,8 +18,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// A leader that may lack committed records appends a gap before it serves (election.FindGap). The order is safe for a crash at
-// any point, because the evidence goes last:
+// A leader that may lack committed records appends a gap before it serves (election.FindGap). The order is safe for a crash at any
+// point, because the doubt, which would repeat the steps, ends last:
 //
 //  1. It records the loss in ZooKeeper.
 //  2. It appends the gap, and syncs the log.
@@ -144,7 +144,7 @@ func (e *elections) leadAll(ctx context.Context, accepted []acceptance) {
 	}
 }
 
-// recordLossesOf is step 1.
+// recordLossesOf is step 1. For a gap that is appended later, it only raises the log's offset limit, which remembers the gap's end.
 func (s *shared) recordLossesOf(ctx context.Context, accepted []acceptance) error {
 	var losses []replicastatus.Loss
 	var mirrored []acceptance
@@ -157,7 +157,7 @@ func (s *shared) recordLossesOf(ctx context.Context, accepted []acceptance) erro
 			losses = append(losses, a.loss(now))
 		case a.remedy == copyAgain:
 			mirrored = append(mirrored, a)
-		case a.gap.IsGuess: // the guess must count from the end of the remote records
+		case a.gap.IsGuess: // no replica knew the gap's end, so it is guessed later, from the end of the remote records
 			limits[a.partition.tp] = replicastatus.NoLimit
 		default:
 			limits[a.partition.tp] = a.gap.To

@@ -9,7 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// gapList has the gaps that a log had at one version. A log gets a new gap only with a new leader epoch.
+// gapList caches the gaps of a log, until their version changes. A log gets a new gap only with a new leader epoch.
 type gapList struct {
 	version gapsVersion
 	gaps    record.Gaps
@@ -19,7 +19,7 @@ type gapList struct {
 type gapsVersion struct {
 	leaderEpoch int32
 	logEpoch    int32 // the log's latest epoch, which a mirror changes too
-	isUnsettled bool  // the sync point that settles a gap makes it one offset longer
+	isUnsettled bool  // settling appends an empty batch, which makes the gap one offset longer
 }
 
 // Gaps returns the gaps of a partition that this broker leads. The caller must not change them. Errors are

@@ -10,10 +10,12 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// The most complete log can belong to a replica outside of the ISR, which does not know that it lacks committed records. The
-// controller will elect it like any member of the ISR. So the replica that declines first tells it where its gap must end.
+// The most complete log can belong to a replica outside of the ISR, which does not know that it lacks committed records. The controller
+// will elect it like any member of the ISR. So an elected replica that declines in favour of this "successor" first tells it where its
+// gap must end. The successor stores that end as its offset limit.
 
-// informSuccessors tells the successors about their gaps. It returns the successions that may go on.
+// informSuccessors tells the successors about their gaps. It returns the successions that may go on: those whose successor needs no
+// gap, or now knows of it.
 func (e *elections) informSuccessors(ctx context.Context, successions []succession) []succession {
 	limits := map[int32]map[protocol.TopicPartition]int64{}
 	for _, s := range successions {

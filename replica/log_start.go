@@ -49,7 +49,8 @@ func (p *Partition) NoteMiss(offset int64, clientID string) {
 	}
 }
 
-// deletedRecordsEnd returns the value of replicastatus.LogStart.RecordsEnd for the log's start offset.
+// deletedRecordsEnd returns the offset after the last deleted record below start, not counting transaction markers. It is 0 for a topic
+// that is only compacted, and for a mirror's copy.
 func deletedRecordsEnd(log *commitlog.Log, start int64) int64 {
 	if cfg := log.Config(); !cfg.Delete || mirrorconfig.State(cfg.MirrorState).IsCopy() {
 		return 0

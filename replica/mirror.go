@@ -114,7 +114,8 @@ func (l Leadership) FollowLogStart(offset int64) error {
 // EndMirror ends the copy. It adds this leader's epoch to the log, which so far has the source's epochs. To clients and followers,
 // that looks like an ordinary change of leaders. EndMirror also aborts the copied transactions that are open, and returns their producers.
 //
-// Call it when the topic has stopped following, and after GiveUpLostTail. It may be repeated, also by later leaders.
+// Call it when the topic has stopped following, and after GiveUpLostTail has put a gap in place of any lost records. It may be
+// repeated, also by later leaders.
 func (l Leadership) EndMirror() (aborted []producerstate.Producer, err error) {
 	state := &l.partition.roleState
 	err = l.changeLog(&state.logMu, func(r *role) error {

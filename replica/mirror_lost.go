@@ -13,9 +13,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// A mirror's topic that has lost its last records gets no gap (gap.go), because the mirror copies the same records again. The
-// elected replica only stores a mirrorconfig.LostTail in the topic's settings, where later leaders find it too. While the log
-// "lacks" that tail:
+// A mirror's topic that has lost its last records, its "tail", gets no gap (gap.go), because the mirror copies the same records again.
+// The elected replica only stores a mirrorconfig.LostTail in the topic's settings, where later leaders find it too. Its Limit is where
+// the gap would have ended. While the log "lacks" that tail:
 //
 //   - Consumers and queues with later offsets wait, and are not reset.
 //   - Clients cannot write. If the copy ends, the leader first reports the loss, and appends the gap after all.

@@ -36,7 +36,7 @@ func (s *roleState) fencedError() error {
 
 // refuseIfCopying returns an error while only a mirror may append.
 func (s *roleState) refuseIfCopying(log *commitlog.Log) error {
-	_, lacksTail := lostTail(log)
+	_, lacksTail := lostTail(log) // the log has lost its last records, and the mirror has not copied them again
 	switch state := log.MirrorState(); {
 	case state.IsCopy() && !state.TakesWrites(): // a copy takes writes only in a drill
 		return apierror.New(kerr.PolicyViolation, "The topic '%s' follows another cluster through the mirror '%s'. "+

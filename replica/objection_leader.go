@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A leader cannot tell by itself that its log was set back to an older state. A follower can: it is told to truncate committed
-// records, and "objects" (objection_follower.go). This file has the leader's side.
+// A leader cannot tell by itself that its log was set back to an older state, for example with a snapshot of its disk. A follower can:
+// it is told to truncate committed records, and "objects" (objection_follower.go). This file has the leader's side.
 //
 // If the leader "upholds" the objection, it puts its log in doubt, and stops leading. Its election is then pending again, so the
 // replicas compare their logs (elections.go). Otherwise it "overrules" the objection, and just goes on leading.
@@ -52,7 +52,7 @@ func (e *elections) hear(tp protocol.TopicPartition, follower int32, o logend.Ob
 	if err := r.checkLeader(tp, o.LeaderEpoch); err != nil {
 		return false, err
 	}
-	if follower == e.shared.broker || !slices.Contains(r.replicas, follower) { // a comparison would not ask it
+	if follower == e.shared.broker || !slices.Contains(r.replicas, follower) { // it is no follower, so the comparison of logs would ignore it
 		return false, notLeaderError(tp)
 	}
 	own := e.shared.doubts.describe(r.log)
@@ -99,6 +99,7 @@ func (e *elections) uphold(p *Partition, epoch int32, o upheldObjection) error {
 			return nil, err
 		}
 		p.upheld.add(o)
+		// Put the log in doubt. If it has matched a leader's since the start (hasFetched), this disk is not at fault.
 		e.shared.doubts.store.NoteSetBack(p.tp, o.from, o.log.Committed, p.replicator.hasFetched.Load())
 		return current.backToElection(p.tp), nil
 	})

@@ -35,8 +35,8 @@ type ListOffsetsRequest struct {
 	FollowerAllowed bool
 }
 
-// ListedOffset is the response. Offset and timestamp are −1 if there is no such record. The epoch
-// is −1 if it is unknown.
+// ListedOffset is the response. In a mirror's copy, withSourceEpoch gives clients the source's leader epoch in it. Offset and timestamp
+// are −1 if there is no such record. The epoch is −1 if it is unknown.
 type ListedOffset struct {
 	Offset, Timestamp int64
 	LeaderEpoch       int32

@@ -33,9 +33,9 @@ type Partition struct {
 
 	roleState  roleState
 	watchers   watchers
-	Committer  Committer
-	tracker    followerTracker
-	replicator replicator
+	Committer  Committer       // moves a leader's high watermark, and completes the produces that wait for it
+	tracker    followerTracker // knows a leader's followers, and changes the ISR
+	replicator replicator      // changes a follower's log
 
 	fetcher *fetcher         // nil unless this broker is a follower; guarded by fetcherPool.mu
 	upheld  upheldObjections // the objections of followers that have ended a leadership of this broker

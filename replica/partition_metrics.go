@@ -7,7 +7,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
-// writePartitions writes the metrics of each partition on this broker.
+// writePartitions writes the metrics of each partition on this broker. A row is a partition with its role at one moment. Its method
+// spare returns the number of in-sync replicas minus min.insync.replicas.
 func writePartitions(w *metrics.Writer, rows []row) {
 	gauge := func(name, help string, value func(*row) int64) {
 		w.Family(name, metrics.GaugeKind, help)

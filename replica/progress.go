@@ -55,6 +55,7 @@ func (t *followerTracker) followerFetched(r *role, req *ReadRequest, leaderEnd i
 		return nil // not reached: the caller has checked that
 	}
 	t.applyFollowerProgress(tracked, req.ReplicaID, req.Wakeups)
+	// A damaged or older checkpoint file can have lowered this log's start offset. The follower's start offset can bring it back.
 	startRestored := r.log.Retention.RestoreStartOffset(req.Follower.LogStart)
 	// Two kinds of waiting requests must look at the partition again:
 	//

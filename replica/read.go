@@ -57,7 +57,7 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 		return p.readForFollower(r, &req, result)
 	}
 	if req.ReplicaID == logend.AnyReplica && !req.ReadCommitted && !req.WithoutGaps {
-		return p.readForRepair(log, &req, result)
+		return p.readForRepair(log, &req, result) // another replica fetches batches to repair its damaged log
 	}
 	return p.readForConsumer(log, &req, result)
 }

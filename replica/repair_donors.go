@@ -18,8 +18,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// donors fetches committed batches from the other replicas of a partition, for the repair of this one. It sends the Fetch of a
-// consumer with logend.AnyReplica. Kafka answers that too, as a leader and as a follower.
+// donors fetches committed batches from the other replicas of a partition, for the repair of this one. It sends the Fetch of a consumer
+// with logend.AnyReplica, Kafka's debugging replica id. Kafka answers that too, as a leader and as a follower.
 type donors struct {
 	partition *Partition
 	peers     Peers // nil without other brokers
@@ -56,7 +56,7 @@ func (d donors) others() (ids, isr []int32) {
 	return ids, isr
 }
 
-// offers implements commitlog.Replicas.
+// offers returns a function with which a repair asks the other replicas, one after the other, for their batches from an offset on.
 func (d donors) offers(ctx context.Context) commitlog.Replicas {
 	ids, isr := d.others()
 	hasRole := len(d.partition.roleState.Load().replicas) > 0

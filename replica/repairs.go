@@ -18,7 +18,7 @@ import (
 )
 
 // repairs heals the damaged logs of this broker, one at a time. A replica keeps its role meanwhile, because it still stores new
-// records. Package commitlog does the work, with the batches that a donors fetches from the other replicas.
+// records. Package commitlog does the work, with batches from the other replicas (repair_donors.go).
 type repairs struct {
 	shared *shared
 	damage *storage.Damage
@@ -28,7 +28,7 @@ type repairs struct {
 
 	wakeup chan struct{}
 	failed map[protocol.TopicPartition]*failedRepair // only the method run uses it
-	turn   *budget.Slots                             // full during a repair; a skip that waits for it must notice the end of its context
+	turn   *budget.Slots                             // a lock that is held during a repair; unlike with a mutex, a wait for it can be cancelled
 }
 
 // failedRepair says when a repair is tried again.
@@ -40,7 +40,7 @@ type failedRepair struct {
 // repairBackoff begins short, because another replica often lacks only the latest high watermark.
 var repairBackoff = backoff.Policy{First: 250 * time.Millisecond, Max: 15 * time.Second}
 
-// run repairs logs until ctx ends. stepDowns wakes it.
+// run repairs logs until ctx ends. stepDowns wakes it after damage was found.
 func (r *repairs) run(ctx context.Context) {
 	for {
 		var retry <-chan time.Time
@@ -97,7 +97,7 @@ func (r *repairs) try(ctx context.Context, tp protocol.TopicPartition, last *fai
 	return last
 }
 
-// repair tries to end the damage of a log. It adds the replicas and the pace to the options.
+// repair tries to end the damage of a log. It completes the options with the other replicas, and with pauses for producers.
 func (r *repairs) repair(ctx context.Context, tp protocol.TopicPartition, options commitlog.RepairOptions) error {
 	p := r.table.get(tp)
 	if p == nil { // the controller has not named the other replicas yet
@@ -110,7 +110,7 @@ func (r *repairs) repair(ctx context.Context, tp protocol.TopicPartition, option
 	if err := p.roleState.checkDisk(current.log); err != nil {
 		return err
 	}
-	if err := ctx.Err(); err != nil { // a free turn would be taken even then
+	if err := ctx.Err(); err != nil { // Acquire would take a free turn even after ctx has ended
 		return err
 	}
 	if err := r.turn.Acquire(ctx); err != nil {

@@ -20,12 +20,12 @@ import (
 // checks. Its parts, such as Roles, do the rest. They get their dependencies in New, and have no pointer back to the Replicas.
 type Replicas struct {
 	Roles     Roles
-	Skips     Skips // gives up damaged records for an operator
-	mover     *mover
+	Skips     Skips        // gives up damaged records for an operator
+	mover     *mover       // moves partitions to other log directories
 	fetchers  *fetcherPool // replicate partitions from their leaders; nil without peers
 	elections *elections   // decide whether a replica that may have lost records may lead; nil without peers
 	repairs   *repairs
-	stepDowns *stepDowns
+	stepDowns *stepDowns // gives up the leaderships of damaged logs
 	tasks     async.Group
 
 	// The parts share these.

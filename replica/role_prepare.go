@@ -59,7 +59,7 @@ func (r *Roles) prepareRole(
 		return nil, err
 	}
 	if current.log == nil && log.Config().MirrorState == "" { // a mirror's batches have the epochs of another cluster
-		log.Checker().DistrustEpochsAbove(c.LeaderEpoch)
+		log.Checker().DistrustEpochsAbove(c.LeaderEpoch) // a higher epoch in the log can only be damage
 	}
 	next := r.newRole(c, current, log)
 	if c.Leader != r.shared.broker {

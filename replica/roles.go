@@ -31,7 +31,7 @@ type RoleChange struct {
 	// Recovering means that an unclean election chose the leader outside of the ISR (KIP-704).
 	// Records that this leader lacks are lost.
 	Recovering bool
-	// Only a controller of Gracchus sends these fields of the partition's state.
+	// Only a controller of Gracchus sends these fields of the partition's state. An election uses them to judge what may be lost.
 	Recovery       *zkmeta.Recovery
 	EarlierUnclean int32
 	Departures     []zkmeta.Departure
@@ -91,7 +91,7 @@ func (r *Roles) Apply(ctx context.Context, controllerEpoch int32, changes []Role
 	configs := r.logs.readConfigsForNewLogs(ctx, changes) // reads ZooKeeper, so take no lock yet
 	errs, err = r.applyAll(controllerEpoch, changes, configs)
 	if err == nil {
-		r.awaitGaps(ctx, changes, errs)
+		r.awaitGaps(ctx, changes, errs) // waits briefly for the leaders that must first append a gap
 		r.receivedOnce.Do(func() { close(r.received) })
 	}
 	r.events.deliver()
@@ -216,7 +216,7 @@ func (r *Roles) startRole(p *Partition, next *role, c *RoleChange) {
 		r.elections.add(p, next)
 	}
 	if c.Recovering && next.pendingElection == nil {
-		p.tracker.reportRecovered()
+		p.tracker.reportRecovered() // asks the controller to end the state Recovering
 	}
 	r.events.announce(p.tp, next)
 	if next.log == nil {

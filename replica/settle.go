@@ -12,7 +12,8 @@ import (
 )
 
 // A gap may hide markers and records of transactions. So a leader takes no batch of a transaction, and no marker, until it has
-// settled the gap with the coordinators. Package coordinators does that. This file has what it needs of a partition.
+// "settled" the gap: it has asked the coordinators what became of the transactions, and has ended them accordingly. Package
+// coordinators does that. This file has what it needs of a partition.
 
 // waitsForSettling reports whether the leader must refuse transactions. The gaps that a mirror copies are the source's matter.
 func (r *role) waitsForSettling() bool {
@@ -89,7 +90,8 @@ func (t *Transactions) EndTransaction(producer producerstate.Producer, epoch int
 	t.Partition.appendForCoordinator(marker, req, done)
 }
 
-// FinishSettling stores in the log that its gap is settled. done is called as in AppendMarker.
+// FinishSettling stores in the log that its gap is settled. For that it appends a sync point, an empty batch that each replica syncs.
+// done is called as in AppendMarker.
 func (t *Transactions) FinishSettling(done func(offset int64, err error)) {
 	t.Partition.appendSyncPoint(t.LeaderEpoch, done)
 }

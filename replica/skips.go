@@ -29,8 +29,8 @@ var (
 	errDamageChanged = errors.New("the damage has changed since it was listed")
 )
 
-// Start begins a skip in a partition that this broker leads. It does nothing if the same request runs or has succeeded. The
-// attributes in by name the operator in the log.
+// Start begins a skip in a partition that this broker leads. It does nothing if the same request runs or has succeeded. The parameter
+// by has log attributes that name the operator.
 func (s *Skips) Start(topic string, req replicastatus.SkipRequest, by ...any) error {
 	tp := protocol.TopicPartition{Topic: topic, Partition: req.Partition}
 	s.mu.Lock()
@@ -76,7 +76,7 @@ func (s *Skips) Latest(topic string) (all []replicastatus.Skip) {
 	return all
 }
 
-// countSeen returns how much of the damage in a request a log has.
+// countSeen counts the damages of a log that the operator has seen, and listed in the request.
 func countSeen(log *commitlog.Log, req replicastatus.SkipRequest) (n int) {
 	for _, d := range log.Damage() {
 		if slices.ContainsFunc(req.Seen, d.Seen().Equal) {
@@ -86,7 +86,8 @@ func countSeen(log *commitlog.Log, req replicastatus.SkipRequest) (n int) {
 	return n
 }
 
-// skip reports each loss before its offsets leave the log. All replicas must answer, because any of them may have the records.
+// skip repairs the log, and gives up what cannot be repaired. It reports each loss before its offsets leave the log. All replicas must
+// answer, because any of them may have the records.
 func (s *Skips) skip(ctx context.Context, p *Partition, leader *role, req replicastatus.SkipRequest) replicastatus.Skip {
 	result := replicastatus.Skip{Request: req}
 	shared := s.repairs.shared

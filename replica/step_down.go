@@ -28,7 +28,7 @@ type stepDowns struct {
 // stepDownInterval is how often the damaged logs are looked at. This broker may become their leader, or get followers in sync.
 const stepDownInterval = time.Second
 
-// run looks at new damage until ctx ends, and then lets the repairs begin.
+// run works until ctx ends. After new damage it first steps down where it can, and then wakes the repairs.
 func (s *stepDowns) run(ctx context.Context) {
 	for {
 		var again <-chan time.Time
@@ -48,6 +48,7 @@ func (s *stepDowns) run(ctx context.Context) {
 	}
 }
 
+// round gives up the leaderships of those damaged logs that another replica can serve. It first waits for their hand-over.
 func (s *stepDowns) round(ctx context.Context, damaged []protocol.TopicPartition) {
 	leaving := map[*Partition]*role{}
 	var handingOver []*Partition

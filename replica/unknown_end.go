@@ -30,7 +30,8 @@ func (p *Partition) EndUnknown() bool {
 	return log != nil && log.Tier.EndUnknown()
 }
 
-// postponeGap closes a log until ContinueLog has appended this gap, and returns the gap. The caller holds the partition's logMu.
+// postponeGap makes the end of a log unknown, so that it serves nobody until ContinueLog has appended this gap. It returns the gap. The
+// caller holds the partition's logMu.
 func (s *roleState) postponeGap(log *commitlog.Log, gap election.Gap) election.Gap {
 	// A further election before then sees only the log's doubt, and no longer what has caused it.
 	if log.Tier.EndUnknown() && s.laterGapCause != "" {
@@ -74,7 +75,7 @@ func (l Leadership) ContinueLog(ctx context.Context, c Continuation) error {
 		if err != nil || !log.Tier.EndUnknown() {
 			return nil, err
 		}
-		if current.leaderEpoch != a.role.leaderEpoch { // that election may have raised the limit
+		if current.leaderEpoch != a.role.leaderEpoch { // the new election may need a larger gap
 			return nil, fmt.Errorf("%v has a new leader epoch: %w", p.tp, kerr.NotLeaderForPartition)
 		}
 		if err := current.continueLog(c, a); err != nil {

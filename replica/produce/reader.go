@@ -28,7 +28,7 @@ const (
 
 var errWrongResponse = errors.New("the response is not about the requested partition")
 
-// Reader reads back what a broker has written to a partition, to find out what that has lost. It sends the requests of a
+// Reader reads back what a broker has written to a partition, to find out what the partition has lost. It sends the requests of a
 // consumer, so Kafka can be the leader. They fail unless Leader leads in LeaderEpoch, so all results describe the same log.
 type Reader struct {
 	Peers       peer.Sender
@@ -48,8 +48,8 @@ func (r Reader) send(ctx context.Context, req kmsg.Request) (kmsg.Response, erro
 	return resp, nil
 }
 
-// EpochEnd returns the offset at which a leader epoch ends. What was acknowledged in that epoch from there on is lost. The offset
-// is −1 if the log knows no such history.
+// EpochEnd returns the offset at which a leader epoch ends. What was acknowledged in that epoch from there on is lost. The offset is −1
+// if the log does not know the epoch.
 func (r Reader) EpochEnd(ctx context.Context, epoch int32) (int64, error) {
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.ReplicaID = consumerReplicaID

@@ -66,6 +66,6 @@ type Policy struct {
 	// AllowUnlisted allows everything on resources to which no ACL applies. Otherwise only super
 	// users may use them.
 	AllowUnlisted bool
-	// IgnoreNetworks makes ACLs for networks match no client. With it, a review can decide like a broker of Kafka 3.9.
+	// IgnoreNetworks makes ACLs for networks match no client. With it, a report can show what a broker of Kafka 3.9 would decide.
 	IgnoreNetworks bool
 }

@@ -61,8 +61,9 @@ func networkOf(host string) netip.Prefix {
 	return network
 }
 
-// addressesOf returns the one address of a client as a network, or the network that stands for its clients in a report. For any
-// other host, it returns the zero Prefix. A decision calls it only if it meets an ACL for a network, so other clusters pay nothing.
+// addressesOf returns the addresses that a host stands for, as a network. A client's host is one address, but a report can pass a whole
+// network. For any other host, it returns the zero Prefix. A decision calls it only if it meets an ACL for a network, so other clusters
+// pay nothing.
 func addressesOf(host string) netip.Prefix {
 	if NamesNetwork(host) {
 		return networkOf(host)
@@ -81,7 +82,8 @@ func widen(addresses netip.Prefix, length int) netip.Prefix {
 	return netip.PrefixFrom(addresses.Addr(), length).Masked()
 }
 
-// networks has the effects of ACLs for networks. A lookup takes one step for each distinct prefix length.
+// networks has the effects of ACLs for networks: the operations that they allow and deny. A lookup takes one step for each distinct
+// prefix length.
 type networks struct {
 	effects map[netip.Prefix]effect
 	lengths []int

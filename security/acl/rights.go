@@ -15,7 +15,7 @@ import (
 // Right is what a principal may do with the resources of a pattern, unless a narrower pattern has its own Right.
 type Right struct {
 	Pattern
-	Host    string // Any and a network stand for those of their hosts that have no narrower Right
+	Host    string // if it is Any or a network, it excludes the hosts that have a Right of their own
 	Allowed []Operation
 }
 
@@ -27,7 +27,7 @@ var TheCluster = Pattern{Type: Cluster, Kind: Literal, Name: ClusterName}
 func (s *Snapshot) Deciding(principal security.Principal) []Pattern {
 	var patterns []Pattern
 	switch {
-	case s.supers[principal]:
+	case s.supers[principal]: // a super user has the same rights everywhere
 	case s.policy.AllowUnlisted:
 		// Resources without any ACL are open to all. So even an ACL for another principal changes this principal's rights.
 		for p := range s.rules.all() {

@@ -28,12 +28,14 @@ type rules struct {
 // fewEntries is the largest number of ACLs that a lookup compares one by one, without an index.
 const fewEntries = 8
 
+// hosts has the ACLs of one pattern and principal.
 type hosts struct {
 	all      effect            // of the ACLs for the host "*"
 	some     map[string]effect // of the ACLs for a single host, by host; nil if there are none
 	networks *networks         // nil if there are none
 }
 
+// from returns the effect on a client that connects from host.
 func (h hosts) from(host string) effect {
 	e := h.all
 	if h.some != nil {

@@ -14,7 +14,7 @@ import (
 type Snapshot struct {
 	id     *identity // differs for each snapshot, so that a cache of authorization results can notice a change of the ACLs
 	policy Policy
-	supers map[security.Principal]bool
+	supers map[security.Principal]bool // the super users
 	rules  trie[Pattern, *rules]
 	// prefixes has the distinct lengths of the prefixed patterns of each resource type. With the lengths 3 and 6, the
 	// prefixed patterns that match "orders.eu" are found with two lookups in rules: "ord" and "orders".
@@ -27,6 +27,7 @@ type Snapshot struct {
 // prefixLength is a length of prefixes, and the number of patterns with it.
 type prefixLength struct{ length, patterns int }
 
+// listing is the key of Snapshot.listed.
 type listing struct {
 	principal security.Principal
 	of        ResourceType
@@ -141,6 +142,7 @@ func (s *Snapshot) patternsFor(principal security.Principal, t ResourceType) ite
 	}
 }
 
+// matching calls do with the ACLs of each pattern that covers a resource.
 func (s *Snapshot) matching(t ResourceType, name string, do func(*rules)) {
 	if r := s.rules.get(Pattern{Type: t, Kind: Literal, Name: name}); r != nil {
 		do(r)
