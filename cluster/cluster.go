@@ -1,7 +1,8 @@
-// Package cluster holds this broker's view of the cluster: the live brokers, the controller, and the leader of each partition.
-// The controller's UpdateMetadata requests change the view. Package failover adds two things: which links are broken, and the
-// partition states that the controller could not send over such a link. That package defines the words of fail-over, such as
-// probe, vote and evict.
+// Package cluster holds this broker's view of the cluster: the live brokers, the controller, and the leader of each partition. The
+// controller's UpdateMetadata requests change the view. Package failover, which detects network failures, adds two things: which links
+// between brokers are broken, and the partition states that the controller could not send over such a link. Brokers probe each other,
+// and store a vote in ZooKeeper when a probe fails. To evict a broker is to delete its registration. A faulty broker has lost so many
+// links that all of them count as broken.
 package cluster
 
 import (
@@ -67,8 +68,8 @@ type Partition struct {
 type Topic struct {
 	Name string
 	ID   protocol.TopicID // zero if the controller has not sent an id
-	// Partitions is sorted by ID. While a topic is being created or deleted there may be
-	// gaps, so use the method Partition and not the index.
+	// Partitions is sorted by ID. While a topic is being created or deleted some may be missing, so use the method Partition and not
+	// the index.
 	Partitions []Partition
 }
 

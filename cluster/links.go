@@ -12,7 +12,7 @@ func LinkBetween(a, b int32) Link { return Link{min(a, b), max(a, b)} }
 type Links struct {
 	// Broken has the single links that do not work. None of them ends at a faulty broker.
 	Broken map[Link]bool
-	// Faulty has the brokers that have lost so many links that all of them count as broken.
+	// Faulty has the brokers whose links all count as broken.
 	Faulty map[int32]bool
 }
 

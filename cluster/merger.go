@@ -17,15 +17,15 @@ type merger struct {
 	ownedTopics [Shards]bool
 	ownedIDs    [Shards]bool
 	ownedCounts bool
-	removed     []protocol.TopicPartition
+	removed     []protocol.TopicPartition // the partitions that the merge has removed
 }
 
 func (m *merger) merge(u TopicUpdate) {
 	old, existed := m.next.Topic(u.Name)
 	newID := u.ID
-	var kept []Partition
+	var kept []Partition // the old partitions into which the update is merged
 	switch {
-	case !existed:
+	case !existed: // a new topic has no old partitions
 	case newID.IsZero() || newID == old.ID: // the same topic; an update without an id is matched by its name, and keeps the old id
 		newID = old.ID
 		kept = old.Partitions

@@ -19,8 +19,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/tierstatus"
 )
 
-// describedTiers says where the records of a partition with tiered storage are. A nil field, null in JSON, means unknown.
-// The fields Behind* describe the segments that are rolled, but not uploaded yet.
+// describedTiers says where the records of a partition with tiered storage are. A nil field, null in JSON, means unknown. In the
+// output, "copied" means uploaded. The fields Behind* describe the segments that are rolled, but not uploaded yet.
 type describedTiers struct {
 	State            string               `json:"state"`
 	LocalStartOffset *int64               `json:"localStartOffset"`

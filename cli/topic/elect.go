@@ -83,9 +83,9 @@ func electLeaders(ctx context.Context, cmd *cobra.Command, cl connect.Cluster, h
 		}
 	}
 	if how == kadm.ElectLiveReplica {
-		// An unclean election should end a partition's wait. But if the controller is a Kafka broker, it sees a leader and answers
-		// that no election is needed. So ask the brokers which partitions still wait, and count those that the controller has
-		// skipped as failures.
+		// An unclean election should end a partition's wait for absent replicas. But if the controller is a Kafka broker, it sees a
+		// leader and answers that no election is needed. So ask the brokers which partitions still wait, and count those that the
+		// controller has skipped as failures.
 		waits := admin.WaitsOfTopics(ctx, cl.Client.Client, partitions.Topics()...)
 		failed = append(failed, skippedWaits(waits, results)...)
 		if elected > 0 {

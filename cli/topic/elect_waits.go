@@ -16,8 +16,8 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 )
 
-// confirmUnclean asks the user before an unclean election. First it warns of the partitions that wait for absent replicas,
-// because the election gives up the records that only those replicas have. If such a replica returns, it sets its extra records aside.
+// confirmUnclean asks the user before an unclean election. First it warns of the partitions that wait, because the election gives up
+// the records that only those replicas have. If such a replica returns, it sets its extra records aside.
 func confirmUnclean(cmd *cobra.Command, c *connect.Flags, topics []string) error {
 	err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
 		waits := admin.WaitsOfTopics(ctx, cl.Client.Client, topics...)

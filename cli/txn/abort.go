@@ -20,8 +20,7 @@ import (
 )
 
 // The command aborts two kinds of transactions. If a coordinator knows the transaction (Coordinator ≥ 0), the command fences the
-// producer, and the coordinator aborts. A "hanging" transaction is open in partitions, but no coordinator will end it, so the command
-// writes the abort markers itself.
+// producer, and the coordinator aborts. For a hanging transaction, the command writes the abort markers itself.
 
 func hasCoordinator(t diagnose.Transaction) bool { return t.Coordinator >= 0 }
 

@@ -17,7 +17,7 @@ import (
 
 // selection says which transactions a command is about.
 type selection struct {
-	ids       []string
+	ids       []string // transactional ids
 	producers []int64
 }
 

@@ -1,4 +1,4 @@
-// Package txn has the command "txn".
+// Package txn has the command "txn". A "hanging" transaction is open in partitions, but no coordinator will end it.
 package txn
 
 import (

@@ -1,5 +1,6 @@
-// Package acls keeps the cluster's ACLs in ZooKeeper, where Kafka keeps them, and caches them in this broker. Package
-// security/acl uses the cache to authorize requests, and defines the words of ACLs.
+// Package acls keeps the cluster's ACLs in ZooKeeper, where Kafka keeps them, and caches them in this broker. Package security/acl uses
+// the cache to authorize requests. An ACL (acl.Binding) consists of a pattern, which names resources, and an entry, which allows or
+// denies an operation.
 package acls
 
 import (
@@ -123,8 +124,8 @@ func (s *Store) apply(ctx context.Context, kind acl.PatternKind, notifications [
 	return nil
 }
 
-// update stores ACLs from ZooKeeper in the cache. After a full load, the parameter former has the patterns that the cache had
-// before. Those that ZooKeeper no longer has are removed. The caller has called acquire.
+// update stores ACLs from ZooKeeper in the cache. After a full load, the parameter former has the patterns that the cache had before.
+// Those that ZooKeeper no longer has are removed. The caller holds s.busy.
 func (s *Store) update(read []zkmeta.PatternACLs, former []acl.Pattern) {
 	changed := make(map[acl.Pattern][]acl.Entry, len(read))
 	for _, p := range former {

@@ -34,7 +34,7 @@ func (s *Store) Remove(ctx context.Context, bindings []acl.Binding) []error {
 // stored ones, and those that bindings has for this pattern.
 func (s *Store) change(ctx context.Context, bindings []acl.Binding, combine func(stored, given []acl.Entry) []acl.Entry) []error {
 	errs := make([]error, len(bindings))
-	byPattern := map[acl.Pattern][]int{}
+	byPattern := map[acl.Pattern][]int{} // indexes of bindings
 	var edits []zkmeta.ACLEdit
 	for i, b := range bindings {
 		if err := zkmeta.CheckACLPattern(b.Pattern); err != nil {
@@ -148,11 +148,12 @@ func (s *Store) Delete(ctx context.Context, filters []acl.Filter) ([][]Deleted, 
 	return deleted, err
 }
 
+// matches collects the entries of one pattern that the filters match.
 type matches struct {
 	pattern acl.Pattern
 	filters []acl.Filter
 	found   []acl.Entry
-	first   map[acl.Entry]int
+	first   map[acl.Entry]int // for each entry in found, the index of the first filter that matches it
 }
 
 // remove returns the entries that no filter matches, and adds the matching ones to m.found. An edit calls it again if another broker

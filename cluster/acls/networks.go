@@ -9,8 +9,8 @@ import (
 
 const maxLoggedACLs = 20
 
-// logNetworks names the ACLs for networks. Kafka 3.9 and earlier releases store them without any effect, so the operator may not
-// expect that they apply.
+// logNetworks logs the ACLs whose host is a whole network. Kafka 3.9 and earlier releases store such ACLs without any effect, so the
+// operator may not expect that they apply.
 func (s *Store) logNetworks() {
 	report := s.Snapshot().ReportNetworks()
 	s.logACLs(slog.LevelInfo, "ACLs allow access from whole networks", report.Allows)

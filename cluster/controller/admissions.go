@@ -7,9 +7,10 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// A partition's state says since which leader epoch a replica's broker has been gone (zkmeta.Departure). That ends when the broker
-// returns. Rewriting all of its partitions then would slow down each start, so the controller writes only one znode, zkmeta.Admissions.
-// The states in the controller's memory have no void departures.
+// A partition's state says since which leader epoch a replica's broker has been gone (zkmeta.Departure). Such a departure becomes void
+// when the broker returns. Rewriting all of the broker's partitions then would slow down each start. So the controller only "admits"
+// the broker: it stores the new broker epoch in one znode, zkmeta.Admissions. A departure with another broker epoch is void. The states
+// in the controller's memory have no void departures.
 
 // loadAdmissions admits the brokers that are live when the term begins. It must run before any state is read.
 func (t *term) loadAdmissions(live []zkmeta.LiveBroker) error {
@@ -30,7 +31,7 @@ func (t *term) admit(brokers []zkmeta.LiveBroker) error {
 		}
 	}
 	if len(t.st.admissions.BrokerEpochs) < 2 {
-		return nil // a single broker saves the write; without it, the next controller takes all departures for void
+		return nil // a single broker saves the write; without the znode, the next controller treats all departures as void
 	}
 	return t.fenced.SetAdmissions(t.ctx, t.st.admissions)
 }

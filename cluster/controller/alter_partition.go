@@ -23,7 +23,7 @@ type ISRResult struct {
 	Err error
 }
 
-// alterPartitionRequest is a leader's request for ISR changes.
+// alterPartitionRequest is a leader's request for ISR changes. The isrChanger serves it in the loop.
 type alterPartitionRequest struct {
 	term        *activeTerm
 	broker      int32

@@ -14,7 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file encodes the controller's requests to a broker: LeaderAndIsr, UpdateMetadata and StopReplica.
+// This file encodes the controller's requests to a broker: LeaderAndIsr, UpdateMetadata and StopReplica. An updateBatch is the content
+// of one request.
 //
 // LeaderAndIsr and UpdateMetadata requests are put together from pieces that are encoded once for all brokers. In the calls of
 // package wire, the last argument, true, selects the encoding of flexible versions.
@@ -100,6 +101,7 @@ func byTopic(roles []role) (topics [][]role) {
 	return topics
 }
 
+// encodeLeaders encodes an array with the endpoints of the live leaders that the roles name.
 func (s *brokerSet) encodeLeaders(roles []role) []byte {
 	named := map[int32]bool{}
 	var leaders []byte

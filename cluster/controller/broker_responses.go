@@ -8,6 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
+// brokerResponse is a broker's response to one request of the controller. Its epochs are those of the request.
 type brokerResponse struct {
 	broker          int32
 	brokerEpoch     int64
@@ -15,7 +16,7 @@ type brokerResponse struct {
 	errorCode       int16
 	afterFailure    bool // the previous request to this broker got no response
 	roles           []roleResponse
-	stops           map[protocol.TopicPartition]int16
+	stops           map[protocol.TopicPartition]int16 // the error codes of the replicas that were to be deleted
 }
 
 type roleResponse struct {
@@ -47,6 +48,7 @@ func (r brokerResponse) failedPartitions() (first protocol.TopicPartition, code 
 	return first, code, n
 }
 
+// readResponse extracts the results for the partitions of b, which is the content of the request.
 func (b updateBatch) readResponse(broker int32, header updatemetadata.Header, resp kmsg.Response) brokerResponse {
 	result := brokerResponse{broker: broker, brokerEpoch: header.BrokerEpoch, controllerEpoch: header.ControllerEpoch}
 	switch resp := resp.(type) {

@@ -51,7 +51,7 @@ func (t *term) startOutbox(b *broker, justRegistered bool) {
 		sender:  t.sender,
 		backoff: t.cfg.ResendBackoff,
 		logger:  t.logger,
-		brokers: newBrokerSet(nil, ""),
+		brokers: newBrokerSet(nil, ""), // empty, until updateLiveBrokers sets it
 		updates: pendingUpdates{
 			broker:          b.ID,
 			inParts:         b.MetadataInParts,
@@ -67,13 +67,14 @@ func (t *term) startOutbox(b *broker, justRegistered bool) {
 	b.outbox.start(t.ctx, &t.wg)
 }
 
-// editOutbox does nothing if the broker has no outbox.
+// editOutbox lets change add to the updates that wait in the broker's outbox. It does nothing if the broker has no outbox.
 func (b *broker) editOutbox(change func(updates *pendingUpdates)) {
 	if b.outbox != nil {
 		b.outbox.add(change)
 	}
 }
 
+// informStarted queues the updates that are due because the brokers in ids have just registered.
 func (t *term) informStarted(ids []int32) {
 	hosted := t.st.hostedBy(ids...)
 	roles := rolesByBroker(hosted, ids) // first, because announceOnlineReplicas removes entries from hosted
@@ -94,8 +95,8 @@ func (t *term) announceOnlineReplicas(partitions []*partition) {
 	updates.enqueue(t.st)
 }
 
-// queueFirstUpdates gives each new broker the topics that are being deleted, the states of all other partitions (the whole state),
-// and its roles. From then on, its outbox takes all updates.
+// queueFirstUpdates gives each new broker the topics that are being deleted, the whole state, and its roles. From then on, its outbox
+// takes all updates.
 func (t *term) queueFirstUpdates(ids []int32, roles map[int32][]role) {
 	beingDeleted := t.deleter.storedPartitions() // those with a state in ZooKeeper; brokers have not heard of any others
 	_, deletions := t.st.changesOf(beingDeleted) // the first result is for topics that stay, so it is empty here

@@ -5,9 +5,9 @@ import "github.com/gracchus-mq/gracchus/protocol"
 // brokerUpdates collects the updates for all brokers from one state change, like Kafka's ControllerBrokerRequestBatch. enqueue
 // then moves them to each broker's outbox. Each outbox is thus locked only once.
 type brokerUpdates struct {
-	roles  map[int32][]role
+	roles  map[int32][]role // by broker id
 	stops  map[int32][]entry[protocol.TopicPartition, stop]
-	states []*partition
+	states []*partition // for UpdateMetadata, to all brokers
 }
 
 // announce adds the new state of an existing partition: LeaderAndIsr for all of its replicas, and UpdateMetadata for all brokers.

@@ -49,7 +49,7 @@ func (t *term) readBrokers() error {
 type brokerChanges struct {
 	started          []zkmeta.LiveBroker
 	failed           map[int32]bool
-	newAddressOrRack bool
+	newAddressOrRack bool // a running broker has new endpoints or a new rack
 }
 
 // compareRegistrations finds the brokers that have started or failed. It also stores the new endpoints and racks of the others.
@@ -111,6 +111,7 @@ func (t *term) listBrokers() ([]zkmeta.LiveBroker, error) {
 	return live, err
 }
 
+// updateLiveBrokers sends the set of live brokers to all brokers.
 func (t *term) updateLiveBrokers() {
 	live := newBrokerSet(t.st.liveBrokers(), t.cfg.InterBroker)
 	for _, b := range t.st.brokers {
@@ -119,5 +120,5 @@ func (t *term) updateLiveBrokers() {
 			b.outbox.setBrokers(live, endpoint)
 		}
 	}
-	t.publish()
+	t.publish() // updates what other goroutines can read of the term
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file takes part in the election of the controller. The broker that creates the ephemeral znode /controller wins.
+// This file takes part in the election of the controller. The broker that creates the ephemeral znode /controller wins. l.scope is the
+// current ZooKeeper session.
 
 // A broker with broken connections or too little memory would be a poor controller. It therefore "yields": it waits for yieldTime,
 // so that another broker can be elected. If there is still no controller afterwards, it takes part in the election after all.
@@ -41,7 +42,7 @@ func (l *loop) tryElection() {
 		l.endTerm()
 		l.logger.Debug("another broker is the controller", "broker", znode.BrokerID)
 		l.markDecided()
-	case znodeNamesThisBroker && l.term != nil:
+	case znodeNamesThisBroker && l.term != nil: // this broker stays the controller
 	default: // the znode is missing, or it names this broker, which has no term
 		l.endTerm()
 		if ready := l.prepareCandidacy(mayYield); ready {
@@ -105,6 +106,7 @@ func (l *loop) resignOldClaim() bool {
 	return true
 }
 
+// publishKRaft stores for CheckNoKRaft whether a KRaft controller has taken over, and logs when that changes.
 func (l *loop) publishKRaft(reg zkmeta.ControllerRegistration) {
 	var now *zkmeta.KRaftError
 	if reg.ByKRaft() {

@@ -15,7 +15,7 @@ import (
 const AnyBrokerEpoch = -1
 
 type shutdownResult struct {
-	led []protocol.TopicPartition
+	led []protocol.TopicPartition // the partitions that the broker still leads
 	err error
 }
 
@@ -69,7 +69,7 @@ func (t *term) moveLeaderships(id int32) ([]protocol.TopicPartition, error) {
 	var led, followed []*partition
 	for _, p := range t.st.hostedBy(id) {
 		switch {
-		case len(p.assignment.Replicas) == 1:
+		case len(p.assignment.Replicas) == 1: // no other replica could take over
 		case p.state.Leader == id:
 			led = append(led, p)
 		default:
@@ -92,6 +92,7 @@ func (t *term) moveLeaderships(id int32) ([]protocol.TopicPartition, error) {
 	return kept, nil
 }
 
+// stopFollowing tells a broker to stop following partitions, and removes it from their ISRs.
 func (t *term) stopFollowing(id int32, followed []*partition) error {
 	var b brokerUpdates
 	for _, p := range followed {

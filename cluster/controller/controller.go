@@ -3,21 +3,28 @@
 // and sends LeaderAndIsr, UpdateMetadata and StopReplica requests to every broker, its own included. A cluster of one broker takes
 // the same path. The znodes and requests are those of Kafka 3.9, so Kafka's brokers and tools work with this controller.
 //
-// One goroutine, the event loop, owns all of this state. ZooKeeper watches, broker responses and API handlers add events to the
-// loop's inbox. Each broker has an outbox, which sends its pending updates without blocking the loop. The loop encodes each change
-// once, and the outboxes share it (docs/design/scale.md).
+// One goroutine, the event loop, owns all of this state. ZooKeeper watches, broker responses and API handlers add events to the loop's
+// inbox. Each broker has an outbox, which sends its pending updates without blocking the loop. In each step, the loop takes all events
+// at once. A batchSizer divides long work, so that a step stays short. The loop encodes each change once, and the outboxes share it
+// (docs/design/scale.md).
 //
-// Package election defines the words of elections, and package failover those of fail-over. These are the controller's own:
+// Some words come from the packages election and failover. The ELR has the replicas that have left the ISR, but have all committed
+// records. A leader is waiting while it compares its log with the others, because it may have lost records. It confirms by responding
+// that it leads. A link is the network path between two brokers. A faulty broker has lost so many links that all count as broken. A
+// demoted broker gives up its leaderships because of broken links. An evicted broker seemed dead, so its registration was deleted, but
+// its ZooKeeper session goes on. These words are the controller's own:
 //
-//   - A term is this broker's time as the controller. The type term holds its state, and only the loop uses it. The field st is
-//     the controller's picture of the cluster. A claim identifies the election that began the term.
+//   - A term is this broker's time as the controller. The type term holds its state, and only the loop uses it. Its parts, such as
+//     elector, mover and deleter, embed the type shared, whose field st is the controller's picture of the cluster. A claim identifies
+//     the election that began the term.
 //   - The writes of a term are fenced: they fail if another controller has been elected since. The exceptions are the write of
 //     /feature, and the deletion of an unreachable broker's registration.
 //   - A role is a partition's entry in LeaderAndIsr, and a stop is its entry in StopReplica.
 //   - A change has new states of some partitions of one topic, for UpdateMetadata. A whole state has the states of all partitions.
 //   - A move is the reassignment of a partition, and its leavers are the replicas that it removes. A replica is abandoned if only
 //     a cancelled or replaced move has wanted it.
-//   - A partition is restored if its state comes from a backup, and it has had no leader since.
+//   - A partition is in use if it has a state in ZooKeeper and is not being deleted. It is restored if its state comes from a backup,
+//     and it has had no leader since.
 package controller
 
 import (
@@ -69,7 +76,7 @@ type Controller struct {
 	ended  chan struct{}                     // closed when the loop has ended; nil until Start
 	active atomic.Pointer[activeTerm]        // set by the loop when this broker is elected
 	kraft  atomic.Pointer[zkmeta.KRaftError] // nil unless a KRaft controller has taken over
-	counts counts
+	counts counts                            // for the metrics
 }
 
 // activeTerm is the part of the loop's term that other goroutines may read. It is

@@ -54,7 +54,7 @@ func (x *deleter) readRequests() error {
 	}
 	slices.Sort(names)
 	enabled := x.cfg.Settings.Broker().Topics.DeleteEnable
-	var drop []string
+	var drop []string // the requests that are removed without being carried out
 	var toDelete []*topic
 	for _, name := range names {
 		topic, known := x.st.topics[name]
@@ -170,7 +170,7 @@ func (x *deleter) begin(deletions []*deletion) error {
 		x.logger.Debug("deleting a topic", "topic", d.topic.name)
 		all = append(all, d.storedPartitions()...)
 	}
-	b := brokerUpdates{states: all}
+	b := brokerUpdates{states: all} // UpdateMetadata tells all brokers that these partitions are being deleted
 	b.enqueue(x.st)
 	// The new state in ZooKeeper is the result of an election in which all online replicas leave.
 	next := func(p *partition) (zkmeta.PartitionState, bool) {

@@ -13,6 +13,7 @@ type replicaID struct {
 	broker int32
 }
 
+// removal is the progress of deleting one replica.
 type removal int
 
 const (
@@ -74,6 +75,7 @@ func (d *deletion) start(online func(id int32, tp protocol.TopicPartition) bool)
 	return remove
 }
 
+// replicaRemoved handles a broker's response to the deletion of a replica.
 func (d *deletion) replicaRemoved(r replicaID, ok bool) {
 	switch progress := d.replicas[r]; {
 	case progress != removalStarted && progress != removalRetriesOnError: // the response belongs to an earlier attempt
@@ -108,6 +110,7 @@ func (d *deletion) brokerOnline(broker int32) {
 	}
 }
 
+// giveUp counts the replicas of a broker as deleted.
 func (d *deletion) giveUp(broker int32) {
 	for r, progress := range d.replicas {
 		if r.broker == broker && progress != removalDone {

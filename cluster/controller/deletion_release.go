@@ -17,8 +17,9 @@ import (
 // "releases" it: the deletions go on without it. The controller removes it from the assignments in ZooKeeper, so that later
 // controllers do not wait for it either.
 
-// ReleaseFromDeletions lets the deletions of topics go on without a broker. If the broker is down, its logs stay on its disks.
-// If it runs, only the deletions that it has carried out release it, because its old logs would block a new topic of the same name.
+// ReleaseFromDeletions lets the deletions of topics go on without a broker. If the broker is down, its logs stay on its disks. If it
+// runs, it is released only from the topics whose replicas it has deleted, because its old logs would block a new topic of the same
+// name.
 //
 // The result is that of Deletions afterwards. It is safe to repeat the call after an error.
 func (c *Controller) ReleaseFromDeletions(ctx context.Context, broker int32) ([]replicastatus.Deletion, error) {
@@ -32,7 +33,7 @@ func (c *Controller) ReleaseFromDeletions(ctx context.Context, broker int32) ([]
 
 func (x *deleter) release(broker int32) error {
 	isDown := x.st.brokers[broker] == nil
-	var released, undeleted []*deletion
+	var released, undeleted []*deletion // undeleted: those of released whose replicas the broker still has
 	for _, d := range x.inOrder() {
 		switch isAwaited := slices.Contains(d.awaitedBrokers(), broker); {
 		case isAwaited && isDown:

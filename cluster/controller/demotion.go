@@ -29,8 +29,8 @@ func (s *state) leaderships(broker int32) (all, alone int) {
 // A broker that leads partitions may also be a coordinator, and coordinators and leaders send each other requests. Two
 // brokers that cannot reach each other must therefore not both lead partitions.
 //
-// chooseDemoted demotes one broker at a time, until each broken link has a demoted end. It picks the broker with the most
-// remaining broken links, and among those the one whose demotion affects the fewest partitions.
+// chooseDemoted demotes one broker at a time, until each broken link has a demoted end. It picks the broker with the most remaining
+// broken links, and among those the one whose demotion affects the fewest partitions. The last tie goes to the higher id.
 func chooseDemoted(links cluster.Links, leaderships func(broker int32) (all, alone int)) map[int32]bool {
 	demoted := map[int32]bool{}
 	maps.Copy(demoted, links.Faulty)

@@ -131,6 +131,7 @@ func (e *elector) partitionToElect(why election.Kind, tp protocol.TopicPartition
 	return p, nil
 }
 
+// hasRequiredLeader reports whether a partition already has a leader that this kind of election would choose.
 func (e *elector) hasRequiredLeader(why election.Kind, p *partition) bool {
 	if !p.hasStateZnode || p.state.Leader == zkmeta.NoLeader {
 		return false

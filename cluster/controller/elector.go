@@ -18,13 +18,13 @@ type elector struct {
 	*shared
 	writer *stateWriter
 
-	// sizer chooses the batch size for the elections of a rebalance, and for those that clients request. Partitions whose leaders
-	// are gone are not divided into such batches: they get new leaders at once.
+	// sizer chooses the batch size for the elections of a rebalance (a return to the preferred leaders), and for those that clients
+	// request. Partitions whose leaders are gone are not divided into such batches: they get new leaders at once.
 	sizer batchSizer
 	// queries holds the partitions whose live replicas are being asked for their log ends.
 	queries          map[protocol.TopicPartition]bool
-	lastLoggedAbsent string // the brokers that restored partitions wait for, as the last warning has named them
-	uncleanLines     loglimit.Limit
+	lastLoggedAbsent string         // the brokers that restored partitions wait for, as the last warning has named them
+	uncleanLines     loglimit.Limit // limits the rate of log lines about unclean elections
 
 	// rebalanceTimer triggers the next check for leaders that should move back to preferred
 	// replicas. It is nil if auto.leader.rebalance.enable is false.
@@ -51,7 +51,7 @@ func (e *elector) electAll(why election.Kind, partitions []*partition, logEnds p
 		partitions = e.withoutAwaitingOperator(partitions) // drops the restored partitions that an operator must decide on
 	}
 	var needLogEnds []*partition
-	absent := map[*partition][]int32{}
+	absent := map[*partition][]int32{} // the replicas that restored partitions wait for
 	outcomes := map[*partition]electionOutcome{}
 	decide := func(p *partition) (zkmeta.PartitionState, bool) {
 		input := e.st.forElection(p)
@@ -92,8 +92,9 @@ func (e *elector) electAll(why election.Kind, partitions []*partition, logEnds p
 	return nil
 }
 
+// electionOutcome says how to report an election after its new state has been written.
 type electionOutcome struct {
-	countsAsUnclean bool
+	countsAsUnclean bool // for the metric
 	needsWarning    bool // for the log: records may have been given up
 }
 

@@ -10,7 +10,7 @@ import (
 // This file finds out which brokers are evicted. An eviction may be a mistake, so an evicted broker stays in the ISRs that would
 // be too small without it (see package election).
 //
-// A broker's member znode outlasts an eviction, and disappears with the session.
+// Each broker that takes part in fail-over has a "member znode". That znode outlasts an eviction, and disappears with the session.
 
 // loadEvicted finds the evicted brokers when this broker becomes the controller. It skips those that have registered again.
 func (t *term) loadEvicted() error {
@@ -56,6 +56,7 @@ func (t *term) updateEvicted(failed map[int32]bool, started []zkmeta.LiveBroker)
 	return ended, nil
 }
 
+// onEvictedGone removes brokers from the ISRs that have kept them since their eviction.
 func (t *term) onEvictedGone(ids map[int32]bool) error {
 	if len(ids) == 0 {
 		return nil

@@ -6,8 +6,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
-// imbalanced returns the partitions, in order, that a rebalance gives back to their preferred replicas. A broker gets its
-// partitions back in two cases:
+// imbalanced returns the partitions, in order, whose leadership goes back to the preferred replica now. That is called a rebalance
+// here. A broker gets its partitions back in two cases:
 //
 //   - Others lead more than the given percentage of the partitions that prefer it.
 //   - It is "returning": an earlier rebalance could give it only some of them, because it was still outside the other ISRs.
@@ -66,6 +66,7 @@ func (s *state) updateReturning(imbalanced []*partition) {
 	}
 }
 
+// isBehind reports whether a broker is outside the ISR of a partition that prefers it as leader.
 func (s *state) isBehind(id int32) bool {
 	for p := range s.assigned[id] {
 		if p.inUse() && p.preferred() == id && !slices.Contains(p.state.ISR, id) {

@@ -14,25 +14,25 @@ import (
 // ZooKeeper, and compares it with what it knows. Therefore the number and order of the changes do not matter.
 type events struct {
 	sessionChanged  bool
-	controller      bool // /controller was created, deleted or changed
-	brokers         bool
-	links           bool // there is a new report on which brokers can reach each other; see inbox.links
-	topics          bool
+	controller      bool            // /controller was created, deleted or changed
+	brokers         bool            // the registrations in /brokers/ids
+	links           bool            // there is a new report on which brokers can reach each other; see inbox.links
+	topics          bool            // the list in /brokers/topics
 	topicData       map[string]bool // topics whose znodes have changed
 	configs         map[string]bool // topics whose configurations have changed; "" stands for the defaults
-	deletions       bool
-	preferred       bool
-	reassignments   bool
-	tasks           bool     // work that is spread over several steps is ready to continue
-	topicsToWrite   []*topic // topics whose znodes are now due to be written, to end their finished reassignments
-	logDirs         bool     // brokers report changes of their log directories
-	isrChanges      bool     // leaders with an inter-broker protocol before 2.7 have changed ISRs in ZooKeeper
+	deletions       bool            // /admin/delete_topics
+	preferred       bool            // /admin/preferred_replica_election
+	reassignments   bool            // /admin/reassign_partitions
+	tasks           bool            // work that is spread over several steps is ready to continue
+	topicsToWrite   []*topic        // topics whose znodes are now due to be written, to end their finished reassignments
+	logDirs         bool            // brokers report changes of their log directories
+	isrChanges      bool            // leaders with an inter-broker protocol before 2.7 have changed ISRs in ZooKeeper
 	responses       []brokerResponse
 	alterPartitions []*alterPartitionRequest
 	requests        []*loopRequest
 	logEnds         []partitionLogs // what replicas have reported about the ends of their logs, for elections
-	retryElections  bool
-	rebalance       bool
+	retryElections  bool            // the elections of all leaderless partitions must be repeated
+	rebalance       bool            // it is time to check whether the preferred replicas lead
 }
 
 // sessionScope is the time during which the loop may use one ZooKeeper session. It starts
@@ -91,6 +91,7 @@ func (b *inbox) hasRequests() bool {
 	return len(b.events.requests) > 0
 }
 
+// waiting returns the number of events that the loop has not taken, for a metric.
 func (b *inbox) waiting() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -149,6 +149,7 @@ func (x *isrChanger) writeISRs(w *isrWrites) error {
 	entries := make([]zkmeta.PartitionEntry, len(w.partitions))
 	for i, p := range w.partitions {
 		c := w.changes[i]
+		// choose computes the partition's state with the proposed ISR.
 		next, _ := x.st.choose(p, election.Event{Kind: election.ISRProposed, ISR: c.ISR, Recovering: c.Recovering})
 		next.ControllerEpoch = x.claim.Epoch
 		entries[i] = zkmeta.PartitionEntry{TopicPartition: p.TopicPartition, State: next, ZkVersion: p.zkVersion}

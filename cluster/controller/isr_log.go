@@ -29,6 +29,7 @@ type removedReplicas struct {
 	count int
 }
 
+// record counts the replicas that are in a partition's current ISR, but not in the ISR of next.
 func (l *isrLog) record(s *state, p *partition, next zkmeta.PartitionState) {
 	if p.status == statusDeleting { // the deletion of a topic shrinks all its ISRs, which is no fault
 		return

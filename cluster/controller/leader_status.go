@@ -45,7 +45,7 @@ func (s *state) handleLeaderResponse(p *partition, response roleResponse) bool {
 		p.leaderStatus = election.LeaderConfirmed
 		p.leaderServes = true // unlike the status, this is never inherited from a previous leader
 		if was != election.LeaderConfirmed {
-			s.queueLinkCheck(p)
+			s.queueLinkCheck(p) // queues the partition for a repair, if it may depend on a broken link
 		}
 		offline := func(id int32) bool { return s.deadOrDirFailed(id, p.TopicPartition) }
 		return was != election.LeaderConfirmed && slices.ContainsFunc(p.state.ISR, offline)

@@ -43,7 +43,7 @@ func (t *term) readLinks() error {
 		return err
 	}
 	if tried {
-		if err := t.readBrokers(); err != nil {
+		if err := t.readBrokers(); err != nil { // the broker's registration may be gone now
 			return err
 		}
 	}
@@ -71,8 +71,7 @@ func (r *linkRepairer) evictUnneeded() (tried bool, err error) {
 		// If the brokers have changed or the ZooKeeper session has expired, a new report follows, and no warning is needed.
 		newReportFollows := errors.Is(err, zkmeta.ErrMembershipChanged) || errors.Is(err, session.ErrExpired)
 		if err != nil && !newReportFollows {
-			// The demotion is left to the method demote, which chooses brokers by their broken links, whether or not an eviction was
-			// tried.
+			// Nothing is demoted here: the method demote chooses brokers by their broken links.
 			r.logger.Warn("cannot evict a broker; it is demoted instead", "broker", id, "err", err)
 		}
 		return true, nil

@@ -27,7 +27,7 @@ const logEndBackoff = time.Second
 // logEndQuery lists the partitions about which each broker is asked.
 type logEndQuery map[int32][]protocol.TopicPartition
 
-// partitionLogs has an entry for each partition of a query, with the logs of the replicas that have responded.
+// partitionLogs has an entry for each partition of a query, with the log ends of the replicas that have responded.
 type partitionLogs map[protocol.TopicPartition]map[int32]logend.Log
 
 // newLogEndQuery creates a query for the partitions with more than one live replica. With fewer, there is nothing to compare.

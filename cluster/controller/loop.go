@@ -24,7 +24,7 @@ type loop struct {
 	watch         watches
 	registrations *zkmeta.BrokerList
 	decided       chan struct{} // closed when the first election is over
-	scope         sessionScope
+	scope         sessionScope  // the current ZooKeeper session, and a context that ends with it
 	term          *term         // nil while this broker is not the controller
 	unresigned    *zkmeta.Claim // identifies an ended term whose /controller znode may still exist
 	retry         *time.Timer   // fires when the next election attempt is due; nil if none is planned
@@ -37,6 +37,7 @@ type watches struct {
 }
 
 func newLoop(c *Controller) *loop {
+	// box.put changes the events and wakes the loop. box.flag returns a watch that calls box.put.
 	box := c.inbox
 	brokersChanged := func(e *events) { e.brokers = true }
 	return &loop{
@@ -44,7 +45,7 @@ func newLoop(c *Controller) *loop {
 		registrations: c.zk.Brokers.NewList(func() { box.put(brokersChanged) }),
 		watch: watches{
 			controller:    box.flag(func(e *events) { e.controller = true }),
-			members:       box.flag(brokersChanged),
+			members:       box.flag(brokersChanged), // the znodes of the brokers that take part in fail-over
 			topics:        box.flag(func(e *events) { e.topics = true }),
 			deletions:     box.flag(func(e *events) { e.deletions = true }),
 			preferred:     box.flag(func(e *events) { e.preferred = true }),
@@ -98,7 +99,7 @@ func (l *loop) step(e events, current sessionScope) {
 	}
 	if l.term != nil {
 		err := l.term.handle(e)
-		l.c.counts.deletions.Store(int64(len(l.term.st.deletions)))
+		l.c.counts.deletions.Store(int64(len(l.term.st.deletions))) // for the metrics
 		if err != nil {
 			l.failTerm(err)
 		}

@@ -28,7 +28,7 @@ func runInLoop[A any](ctx context.Context, c *Controller, handle func(t *term) (
 	responses := make(chan A, 1)
 	request := &loopRequest{term: active}
 	request.handle = func(t *term) error {
-		if ctx.Err() != nil {
+		if ctx.Err() != nil { // the caller has given up
 			return nil
 		}
 		response, err := handle(t)

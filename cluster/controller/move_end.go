@@ -8,7 +8,7 @@ import (
 // topic. So the partitions wait together in topic.movesToWrite, while their topic waits in mover.topicsToWrite.
 
 func (m *mover) queueZnodeWrite(p *partition) {
-	if len(p.topic.movesToWrite) == 0 {
+	if len(p.topic.movesToWrite) == 0 { // otherwise the topic is queued already
 		p.topic.movesToWrite = map[*partition]bool{}
 		m.queueTopicForWrite(p.topic)
 	}
@@ -42,8 +42,9 @@ func (m *mover) queueAfterPause(topics []*topic) {
 	}
 }
 
+// writeZnodes does the step stepWriteZnode for some of the topics in m.topicsToWrite.
 func (m *mover) writeZnodes() error {
-	defer m.signalProgress()
+	defer m.signalProgress() // wakes the requests that wait for moves
 	topics := m.topicsToWrite[:min(len(m.topicsToWrite), m.writeSizer.size())]
 	defer m.writeSizer.recordStep(len(topics), time.Now())
 	m.topicsToWrite = m.topicsToWrite[len(topics):]

@@ -76,6 +76,7 @@ func (m *mover) completeStep(b *brokerUpdates, p *partition, plan plannedStep) {
 	b.announce(p)
 }
 
+// signalProgress wakes the requests that wait for moves.
 func (m *mover) signalProgress() {
 	close(m.nextStepDone)
 	m.nextStepDone = make(chan struct{})

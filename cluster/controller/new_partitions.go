@@ -47,7 +47,7 @@ func (c *creator) createPartitionStates() error {
 		return err
 	}
 	var b brokerUpdates
-	var offline []*partition
+	var offline []*partition // these had a state already, but have no live leader
 	for i, r := range results {
 		p := created[i]
 		switch {
@@ -88,6 +88,7 @@ func (c *creator) firstStates(partitions []*partition) (created []*partition, en
 	return created, entries
 }
 
+// due reports whether createPartitionStates has work to do.
 func (c *creator) due() bool { return len(c.queue)+len(c.deferred) > 0 }
 
 // deferPartialTopic keeps b from sending an UpdateMetadata request with only a part of a topic. If more partitions of a topic
@@ -98,7 +99,7 @@ func (c *creator) deferPartialTopic(b *brokerUpdates) {
 	if len(c.queue) > 0 {
 		nextTopic = c.queue[0].Topic
 	}
-	if len(c.deferred) > 0 && c.deferred[0].Topic != nextTopic {
+	if len(c.deferred) > 0 && c.deferred[0].Topic != nextTopic { // the deferred topic is complete
 		for _, p := range c.deferred {
 			if c.st.isCurrent(p) && p.status != statusDeleting {
 				b.addState(p) // sends the state that p has now, which may have changed since it was deferred

@@ -17,7 +17,7 @@ func (t *term) onReplicasOffline(affected []*partition, offline func(id int32, t
 	if err := t.removeFromISRs(affected, offline); err != nil {
 		return err
 	}
-	t.deleter.block(offline)
+	t.deleter.block(offline) // topic deletions must now wait for these replicas
 	return nil
 }
 

@@ -16,17 +16,18 @@ import (
 // readZnodeRequests queues the requests, startZnodeRequests starts them, and writeZnodeRequests removes the finished ones from the
 // znode.
 type znodeRequests struct {
-	targets       map[protocol.TopicPartition][]int32
+	targets       map[protocol.TopicPartition][]int32 // the content of the znode
 	queue         []Reassignment // requests that were read, but not started yet, in order
 	needsWrite    bool
 	lastWriteZxid int64     // identifies this controller's last write of the znode, which it need not read again
 	pausedUntil   time.Time // the next write waits until then
-	timerIsSet    bool
+	timerIsSet    bool      // a timer will wake the loop at pausedUntil
 }
 
 // requestsPausePerPartition sets the pause after a write of the znode: a second for 10,000 partitions. A small znode has no pause.
 const requestsPausePerPartition = 100 * time.Microsecond
 
+// needsWakeUp reports whether the znode must be written, and no timer will wake the loop for that.
 func (z *znodeRequests) needsWakeUp() bool { return z.needsWrite && !z.timerIsSet }
 
 func (m *mover) readZnodeRequests() error {
@@ -41,7 +42,7 @@ func (m *mover) readZnodeRequests() error {
 	if err != nil {
 		return err
 	}
-	if unchanged {
+	if unchanged { // the znode has what this controller wrote last
 		return nil
 	}
 	m.znodeRequests.adopt(targets)

@@ -28,7 +28,7 @@ type outbox struct {
 	header  updatemetadata.Header // with the broker epoch of the registration
 	sender  peer.Sender
 	backoff time.Duration
-	report  func(brokerResponse)
+	report  func(brokerResponse) // passes a response to the loop
 	logger  *slog.Logger
 	wake    chan struct{}
 	cancel  context.CancelFunc
@@ -36,7 +36,7 @@ type outbox struct {
 
 	mu       sync.Mutex
 	updates  pendingUpdates
-	brokers  *brokerSet
+	brokers  *brokerSet // the live brokers, which requests list
 	endpoint cluster.Endpoint
 }
 

@@ -28,6 +28,7 @@ type pendingStates struct {
 	partitions   int   // the number of partitions in all changes except deletions
 }
 
+// waitingTopic says in which queue the waiting changes of a topic are, and how many there are.
 type waitingTopic struct {
 	inWaitingNew bool // otherwise they are in waitingOthers
 	changes      int
@@ -44,6 +45,7 @@ func (q *changeQueue) pop() *stateChange {
 	return first
 }
 
+// changeBatch collects the changes for one request.
 type changeBatch struct {
 	changes []*stateChange
 	room    int // how many more partitions fit; the first change always fits
@@ -138,6 +140,7 @@ func (s *pendingStates) takeIncoming(b *changeBatch, waitsForRole func(*stateCha
 	}
 }
 
+// wait puts a change behind the waiting ones of its topic.
 func (s *pendingStates) wait(c *stateChange) {
 	w := s.waitingTopics[c.topic]
 	if w.changes == 0 { // the first waiting change chooses the queue; later ones use the same queue, and so stay in order

@@ -22,7 +22,7 @@ type pendingUpdates struct {
 	inParts         bool // the broker accepts a whole state that is divided into several requests
 	batchPartitions int  // limits the number of partitions in a request with states
 
-	brokersChanged     bool
+	brokersChanged     bool // the list of live brokers must be sent
 	roles              orderedMap[protocol.TopicPartition, role]
 	newPartitions      orderedMap[protocol.TopicPartition, struct{}] // the keys in roles whose partitions are new; they are sent first
 	stops              orderedMap[protocol.TopicPartition, stop]

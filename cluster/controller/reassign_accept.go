@@ -22,8 +22,8 @@ import (
 type requestSource int
 
 const (
-	fromAPI   requestSource = iota
-	fromZnode               // in /admin/reassign_partitions, by an old tool; such a request may name brokers that are offline
+	fromAPI   requestSource = iota // with AlterPartitionReassignments
+	fromZnode                      // in /admin/reassign_partitions, by an old tool; such a request may name brokers that are offline
 )
 
 // plannedMove is a valid request that changes an assignment.
@@ -31,7 +31,7 @@ const (
 // A request can cancel or replace a running move. The abandoned replicas then stay in p.assignment until they have left, but
 // the validation of requests ignores them.
 type plannedMove struct {
-	request   int
+	request   int // the request's index
 	p         *partition
 	next      zkmeta.ReplicaAssignment
 	abandoned []int32
@@ -114,7 +114,7 @@ var errNotReassigning = fmt.Errorf("No partition reassignment is in progress.: %
 // Kafka's controller.
 func (m *mover) partitionToMove(r Reassignment, source requestSource, rules *topicrules.Set) (*partition, error) {
 	p, known := m.st.partition(r.TopicPartition)
-	if r.Replicas == nil {
+	if r.Replicas == nil { // a cancellation
 		if !known || !p.withoutAbandoned().Reassigning() {
 			return nil, errNotReassigning
 		}

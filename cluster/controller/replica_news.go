@@ -8,13 +8,15 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
+// replicaNews collects what the brokers' responses to LeaderAndIsr say about their replicas.
 type replicaNews struct {
-	failed    map[replicaID]bool
-	affected  []*partition
-	recovered []*partition // the partitions whose offline replica works again, for example because its disk has space again
-	confirmed []*partition
+	failed    map[replicaID]bool // the replicas that went offline
+	affected  []*partition       // the partition of each failed replica
+	recovered []*partition       // the partitions whose offline replica works again, for example because its disk has space again
+	confirmed []*partition       // the partitions whose leaders have just confirmed, so that offline replicas can leave the ISR
 }
 
+// handleResponses acts on the brokers' responses, and then goes on with the deletion of topics.
 func (t *term) handleResponses(responses []brokerResponse) error {
 	news := replicaNews{failed: map[replicaID]bool{}}
 	for _, r := range responses {
@@ -81,7 +83,7 @@ func (t *term) actOnReplicaNews(news replicaNews) error {
 	}
 	if len(news.recovered) > 0 {
 		sortPartitions(news.recovered)
-		t.announceOnlineReplicas(slices.Compact(news.recovered)) // the replica may be in the ISR already, so no other update may follow
+		t.announceOnlineReplicas(slices.Compact(news.recovered)) // if the replica is in the ISR already, no other update tells the brokers
 		return t.electLeaderless()
 	}
 	return nil

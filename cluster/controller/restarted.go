@@ -7,11 +7,11 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// renewEpochs gives a partition a new leader epoch if its leader has restarted while there was no controller. Such a leader may
-// have lost records that other replicas or remote segments still have. If it wrote the same offsets in the same epoch again, the
-// old records there would pass for the new ones. A partition with one replica and no tiered storage has its records nowhere else,
-// so it is skipped to keep the start fast. But if its broker has logs in doubt, it may get a gap. Clients that check epochs
-// notice the loss only if that gap begins a new epoch.
+// renewEpochs gives a partition a new leader epoch if its leader has restarted while there was no controller. Such a leader may have
+// lost records that other replicas or remote segments still have. If it wrote the same offsets in the same epoch again, the old records
+// there would pass for the new ones. A partition with one replica and no tiered storage has its records nowhere else, so it is skipped
+// to keep the start fast. The exception is a broker whose logs may have lost records (LogsInDoubt), because the partition may then get
+// a gap. Clients that check epochs notice the loss only if that gap begins a new epoch.
 //
 // renewEpochs runs when this controller takes over. It only writes to ZooKeeper, because the controller's first requests to the
 // brokers contain all states anyway.
@@ -31,7 +31,7 @@ func (e *elector) renewEpochs() error {
 		return nil
 	}
 	isTiered := func(string) bool { return false }
-	if e.cfg.Settings.Broker().Remote != nil {
+	if e.cfg.Settings.Broker().Remote != nil { // tiered storage is on
 		tiered, err := dynconfig.TieredTopics(e.ctx, e.zk.Configs)
 		if err != nil {
 			return fmt.Errorf("reading which topics are tiered: %w", err)

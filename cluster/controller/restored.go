@@ -32,6 +32,7 @@ type RestoreGuard interface {
 	Forget(ctx context.Context, topics []string) error
 }
 
+// forgetRestored lets the RestoreGuard forget the topics whose replicas are all deleted.
 func (x *deleter) forgetRestored(done []*deletion) error {
 	if x.cfg.Restore == nil || len(done) == 0 {
 		return nil

@@ -13,8 +13,8 @@ import (
 // state is what the controller knows about the cluster, like Kafka's ControllerContext. It belongs to the goroutine of the
 // controller's event loop. Its methods do no I/O and do not read the clock.
 type state struct {
-	brokers      map[int32]*broker
-	admissions   zkmeta.Admissions
+	brokers      map[int32]*broker // the live ones
+	admissions   zkmeta.Admissions // the last known epoch of each broker; see admissions.go
 	topics       map[string]*topic
 	byID         map[protocol.TopicID]*topic
 	partitions   int // the number of partitions in all topics
@@ -45,6 +45,7 @@ type runningMoves struct {
 	undeleted map[string]map[replicaID]bool
 }
 
+// networkFaults is what the controller knows about brokers that cannot reach each other.
 type networkFaults struct {
 	links   cluster.LinkReport
 	demoted map[int32]bool

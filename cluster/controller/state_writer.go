@@ -25,7 +25,7 @@ type writtenFunc func(*brokerUpdates, *partition)
 // brokers create logs while the next chunk is written.
 const writeChunk = 1000
 
-// update writes new partition states. If a state in ZooKeeper has changed, update adopts it and calls next again.
+// update writes new partition states. If somebody else has changed a state in ZooKeeper, update adopts that state and calls next again.
 func (w *stateWriter) update(partitions []*partition, next nextStateFunc, done writtenFunc) error {
 	if err := w.readMinInSync(partitions); err != nil { // the rules in next depend on min.insync.replicas
 		return err

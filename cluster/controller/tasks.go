@@ -2,7 +2,7 @@ package controller
 
 import "time"
 
-// In each "step", the loop handles the events in its inbox, and then may do one part of a long task.
+// task is long work that is done in parts. After it has handled its events, a step of the loop may do one part.
 
 type task struct {
 	due    func() bool

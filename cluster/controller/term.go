@@ -22,17 +22,17 @@ import (
 type term struct {
 	*shared
 	cancel context.CancelFunc
-	active *atomic.Pointer[activeTerm]
+	active *atomic.Pointer[activeTerm] // what other goroutines can read of this term; see publish
 
-	writer   stateWriter
+	writer   stateWriter // changes partition states in ZooKeeper
 	elector  elector
-	creator  creator
-	isrs     isrChanger
+	creator  creator    // gives new partitions their first state
+	isrs     isrChanger // makes the ISR changes that leaders request
 	mover    mover
 	topics   topicReader
 	deleter  deleter
-	repairer linkRepairer
-	tasks    scheduler
+	repairer linkRepairer // changes leaders and ISRs that depend on a broken link
+	tasks    scheduler    // interleaves the long tasks of these parts
 }
 
 // shared is what all parts of a term use. The fields are set once.
@@ -133,7 +133,7 @@ func (t *term) handle(e events) error {
 		{len(e.topicsToWrite) > 0, func() error { t.mover.queueAfterPause(e.topicsToWrite); return nil }},
 		{true, func() error { return t.tasks.doNextPart(begin) }},
 		{true, t.repairer.repair},
-		{true, t.replaceBacklogs},
+		{true, t.replaceBacklogs}, // bounds the updates that wait for slow brokers
 	}
 	for _, step := range steps {
 		if step.due {
@@ -148,7 +148,7 @@ func (t *term) handle(e events) error {
 		t.elector.rebalanceSoon()
 	}
 	t.tasks.schedule()
-	return t.mover.writeZnodeRequests()
+	return t.mover.writeZnodeRequests() // removes finished reassignments from /admin/reassign_partitions
 }
 
 func (t *term) publish() {

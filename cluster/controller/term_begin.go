@@ -11,16 +11,16 @@ import (
 func (t *term) begin() error {
 	steps := []func() error{
 		t.setUpFeatures,
-		t.dropNotifications,
+		t.dropNotifications, // they were for earlier controllers, and t.load reads everything
 		t.load,
 		t.loadEvicted,
 		t.deleter.readRequests, // comes before the elections, so that deleted topics get no leaders
 		t.startOutboxes,
-		t.elector.renewEpochs,
+		t.elector.renewEpochs, // raises the epochs of leaders that restarted while there was no controller
 		t.startReplicas,
 		t.readLinks,
-		t.writer.checkAllELRs,
-		t.mover.readZnodeRequests,
+		t.writer.checkAllELRs,     // min.insync.replicas may have changed
+		t.mover.readZnodeRequests, // the reassignments that old tools have requested
 		t.deleter.resume,
 		t.elector.electPreferredFromZnode,
 	}
@@ -102,7 +102,7 @@ func (t *term) informAll() {
 			}
 		}
 	}
-	var partitionsToOmit map[*partition]bool
+	var partitionsToOmit map[*partition]bool // none
 	whole := t.encodeWholeState(partitionsToOmit, t.isProbablyOutdatedOnBrokers)
 	for id, b := range t.st.brokers {
 		b.editOutbox(func(updates *pendingUpdates) { updates.begin(whole, first.roles[id]) })

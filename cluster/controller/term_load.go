@@ -10,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
+// load reads brokers, topics and partition states from ZooKeeper into t.st at the beginning of a term, and sets the watches.
 func (t *term) load() error {
 	live, err := t.listBrokers()
 	if err != nil {
@@ -62,8 +63,8 @@ func (t *term) loadStates(added []*partition) error {
 		case e.Err == nil:
 			t.st.setState(added[i], e.State, e.ZkVersion)
 			added[i].leaderStatus = election.LeaderUnconfirmed // until the leader has responded to this controller
-			added[i].mzxid = e.Mzxid
-		case errors.Is(e.Err, kerr.UnknownTopicOrPartition):
+			added[i].mzxid = e.Mzxid                           // the ZooKeeper transaction that wrote the state
+		case errors.Is(e.Err, kerr.UnknownTopicOrPartition): // the partition is new, and has no state yet
 		default:
 			t.logger.Error("cannot parse a partition's state in ZooKeeper; this controller ignores the partition",
 				"partition", e.TopicPartition, "err", e.Err)

@@ -161,8 +161,8 @@ func (r *topicReader) readAssignments(changed map[string]bool) error {
 		known := r.st.topics[e.Name]
 		var partitions []*partition
 		switch {
-		case e.Unchanged:
-		case errors.Is(e.Err, kerr.UnknownTopicOrPartition):
+		case e.Unchanged: // this controller has already read or written this version
+		case errors.Is(e.Err, kerr.UnknownTopicOrPartition): // readTopics handles the deletion
 		case e.Err != nil:
 			r.logger.Error("cannot read a topic's changed znode; keeping the last known assignment", "topic", e.Name, "err", e.Err)
 		case known == nil: // for example, the znode was unreadable and has been repaired

@@ -22,8 +22,8 @@ import (
 type transfer struct {
 	state           *wholeState
 	batchPartitions int
-	step            updatemetadata.Step // the current step; the method next sends the final StepPart as StepLast
-	left            []updatemetadata.Topics
+	step            updatemetadata.Step     // the current step; the method next sends the final StepPart as StepLast
+	left            []updatemetadata.Topics // what remains to be sent in this step
 }
 
 // newTransfer begins a transfer. inParts says whether the broker accepts the state in several requests, which Kafka's

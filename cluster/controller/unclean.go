@@ -45,7 +45,7 @@ func (s *state) needsUncleanElection(p *partition) bool {
 // uncleanAllowedByTopic returns, by topic, whether the election of these partitions may be unclean. It reads the
 // configuration only of topics that need an unclean election. The other topics are missing from the result.
 func (e *elector) uncleanAllowedByTopic(why election.Kind, partitions []*partition) (map[string]bool, error) {
-	if why != election.LeaderOffline {
+	if why != election.LeaderOffline { // the setting applies only to partitions without a live leader
 		return nil, nil
 	}
 	topics := map[string]bool{}

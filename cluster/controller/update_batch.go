@@ -36,6 +36,7 @@ const (
 // is never divided, or the whole state for a Kafka broker, which cannot take it in parts.
 const maxBatchPartitions = 10_000
 
+// updateBatch is the content of one request to a broker.
 type updateBatch struct {
 	kind requestKind
 
@@ -46,7 +47,7 @@ type updateBatch struct {
 
 	// UpdateMetadata carries either changes, or a part of the whole state.
 	changes       []*stateChange // each has new states of some partitions of one topic, or the topic's deletion
-	wholeTransfer *transfer
+	wholeTransfer *transfer      // the progress of sending the whole state
 	part          updatemetadata.Encoded
 }
 
@@ -63,7 +64,7 @@ func (p *pendingUpdates) take() updateBatch {
 	if p.wholeTransfer != nil {
 		return p.takeWhileWholeStateIsPending()
 	}
-	for range 3 {
+	for range 3 { // try each of the three kinds once
 		if b := p.takeNextKind(); b.hasEntries() {
 			return b
 		}

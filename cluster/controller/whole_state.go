@@ -6,8 +6,9 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
 )
 
-// wholeState has the states of all partitions at one moment, encoded once. It is immutable. The outboxes share it, and it is freed
-// when the last of them has sent it. The type transfer explains the buckets and their checksums.
+// wholeState has the states of all partitions at one moment, encoded once. It is immutable. The outboxes share it, and it is freed when
+// the last of them has sent it. The topics are hashed into buckets, each with a checksum, so that a broker is sent only the buckets in
+// which it differs.
 type wholeState struct {
 	number     int64 // the controller numbers its state changes, and this state includes all up to this number
 	partitions int
@@ -48,6 +49,7 @@ type wholeStateEncoder struct {
 	deferred        map[*partition]bool
 	whole           *wholeState
 
+	// These are buffers for the current bucket, and for all and the changed partitions of the current topic.
 	bucket          updatemetadata.Topics
 	all, changeOnly updatemetadata.Partitions
 }

@@ -82,6 +82,7 @@ func (c *Config) SetOrigin(file string) {
 	c.settingsOrigin = file
 }
 
+// complete parses the servers, and loads the certificates and credentials.
 func (c *Config) complete(servers string) (_ *Config, err error) {
 	settings := c.Settings
 	c.DialTCP = func(ctx context.Context, address string) (net.Conn, error) {

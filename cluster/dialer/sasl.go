@@ -33,7 +33,7 @@ func (m mechanism) Authenticate(ctx context.Context, address string) (kgosasl.Se
 
 type session struct {
 	client sasl.Client
-	done   bool
+	done   bool // the client has produced its last token
 }
 
 // Challenge returns the client's answer to a message of the broker. kgo also calls it with the broker's response to the client's

@@ -26,7 +26,7 @@ type BrokerConfigs struct {
 	BrokerID  int32
 	// CheckMirrors checks a change of the settings of mirrors. If it is nil, such changes are refused.
 	CheckMirrors func(ctx context.Context, before, after map[string]string) error
-	// CheckInherited checks what a change does to the topics that rules cover. Optional.
+	// CheckInherited refuses a change if topics would inherit a value that a rule for topics (package topicrules) forbids. Optional.
 	CheckInherited func(context.Context, BrokerChange) error
 }
 

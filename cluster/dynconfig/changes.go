@@ -31,7 +31,7 @@ func (w *Watcher) load(ctx context.Context) error {
 	} else if err := w.begin(ctx); err != nil {
 		return err
 	}
-	w.clients.missed = true
+	w.clients.missed = true // makes apply read all clients
 	return w.apply(ctx)
 }
 
@@ -154,7 +154,7 @@ func (w *Watcher) applyEntry(e zkmeta.ConfigEntry) bool {
 		return false
 	case kind == zkmeta.TopicEntities:
 		w.cfg.Topic(e.Entity.Name(), e.Values)
-	case kind != zkmeta.BrokerEntities:
+	case kind != zkmeta.BrokerEntities: // a client
 		if w.cfg.Entity == nil {
 			break
 		}
@@ -187,7 +187,7 @@ func (w *Watcher) setBroker(e zkmeta.ConfigEntry) (refused map[string]error) {
 // clientEntities remembers which clients have a configuration, so that the Watcher notices when a configuration is removed.
 type clientEntities struct {
 	configured map[zkmeta.ConfigEntity]struct{}
-	missed     bool
+	missed     bool // changes may have been missed, so all clients must be read
 }
 
 // record stores whether an entity has a configuration. It returns false if the entity has none and had none before, so that

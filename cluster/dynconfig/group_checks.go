@@ -26,6 +26,7 @@ type DeadLetterRights interface {
 	CheckRead(ctx context.Context, group string) error
 }
 
+// checkChange validates a change of a group's settings, and the rights of its author.
 func (g *GroupConfigs) checkChange(ctx context.Context, group string, before, after map[string]string, rights DeadLetterRights) error {
 	if len(before) == 0 && len(after) > 0 && g.Watcher.count() >= maxGroups {
 		return apierror.New(kerr.PolicyViolation, "At most %d groups can have settings. "+

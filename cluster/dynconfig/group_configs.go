@@ -40,8 +40,8 @@ func (g *GroupConfigs) OwnSettings(ctx context.Context, groups []string) ([]zkme
 		return nil, err
 	}
 	entries := make([]zkmeta.ConfigEntry, len(groups))
-	var behind []string
-	nextFound := 0 // found has one entry for each name that is not too long, in the same order
+	var behind []string // the groups whose settings this broker has not applied yet
+	nextFound := 0      // found has one entry for each name that is not too long, in the same order
 	for i, group := range groups {
 		if !tooLong(group) {
 			entries[i] = found[nextFound]

@@ -13,8 +13,8 @@ import (
 // reload then reads these groups, and sets their watches again.
 
 type staleGroups struct {
-	all    bool
-	list   bool
+	all    bool // read the list of groups, and each group
+	list   bool // read the list of groups, and the groups that are new in it
 	groups map[string]bool
 }
 

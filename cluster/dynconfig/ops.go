@@ -41,10 +41,11 @@ func Replace(values map[string]string, ops []Op) {
 	}
 }
 
+// properties describes the properties of one type of entity, as far as appending to a list and subtracting from it need that.
 type properties struct {
 	known  func(name string) bool
 	list   func(name string) bool
-	preset func(name string) string
+	preset func(name string) string // returns the default value of a list
 }
 
 // ApplyToTopic changes the overrides of a topic, for IncrementalAlterConfigs (KIP-339).

@@ -11,8 +11,9 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// TopicRules reads the rules for topics. It asks ZooKeeper each time, because the Watcher lags behind: a client may protect a topic
-// through one broker, and another client may delete it through the controller a moment later. It is safe for concurrent use.
+// TopicRules reads the rules with which an operator restricts and protects topics (package topicrules). It asks ZooKeeper each time,
+// because the Watcher lags behind: a client may protect a topic through one broker, and another client may delete it through the
+// controller a moment later. It is safe for concurrent use.
 type TopicRules struct {
 	zk       *zkmeta.Configs
 	settings *config.Settings
@@ -20,7 +21,7 @@ type TopicRules struct {
 }
 
 type parsedRules struct {
-	zxid  int64
+	zxid  int64 // identifies the version of the configuration that was parsed
 	rules *topicrules.Set
 }
 

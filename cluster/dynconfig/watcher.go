@@ -46,17 +46,17 @@ type Watcher struct {
 	listener *zkmeta.Listener
 
 	// Only the listener's callbacks in changes.go use these fields.
-	begun               bool
-	pending             []zkmeta.ConfigEntity
+	begun               bool                         // the broker's configuration was read once
+	pending             []zkmeta.ConfigEntity        // the entities that must be read
 	notified            map[zkmeta.ConfigEntity]bool // the pending entities that a notification has named; only their changes are logged
 	changeLog           *changeLog
 	clients             clientEntities
-	brokerConfigChanged bool
+	brokerConfigChanged bool // the callback Broker must be called
 
-	mu        sync.Mutex // guards requested
-	requested []zkmeta.ConfigEntity
+	mu        sync.Mutex            // guards requested
+	requested []zkmeta.ConfigEntity // by Reload and ReloadAll
 
-	reencrypting async.Group
+	reencrypting async.Group // encrypts the broker's passwords in ZooKeeper with a new secret
 }
 
 const retryAfter = time.Second
@@ -94,7 +94,7 @@ func (w *Watcher) request(entities ...zkmeta.ConfigEntity) {
 	w.mu.Lock()
 	w.requested = append(w.requested, entities...)
 	w.mu.Unlock()
-	w.listener.Again()
+	w.listener.Again() // makes the listener call w.changed, even without a new notification
 }
 
 // Start loads the broker's dynamic configuration into Settings, and those of all users,

@@ -88,8 +88,9 @@ func Choose(p Partition, e Event) Decision {
 		// AfterUnclean records that there was an unclean election. It is cleared once all replicas are in the ISR again.
 		d.State.AfterUnclean = d.State.AfterUnclean && len(d.State.ISR) < len(p.replicasAfter(e))
 		if !d.State.AfterUnclean {
-			d.State.EarlierUnclean = 0
+			d.State.EarlierUnclean = 0 // it counts the unclean elections before the last one
 		}
+		// A departure notes the first leader epoch that began without a replica; see departures.go.
 		d.State.Departures = p.nextDepartures(e, d.State)
 		if !d.State.Recovering {
 			d.State.Recovery = nil
@@ -108,7 +109,7 @@ func (p *Partition) chooseLeaderAndISR(e Event) Decision {
 	case UncleanRequested:
 		return p.forceLeader()
 	case PreferredRequested:
-		preferred := p.Replicas[:min(1, len(p.Replicas))]
+		preferred := p.Replicas[:min(1, len(p.Replicas))] // the first replica, if there is one
 		return p.elect(first(preferred, p.mayLeadAsPreferred), p.State.ISR)
 	case LeaderStopping:
 		stopping := func(id int32) bool { return p.Replica(id).Stopping }

@@ -7,10 +7,11 @@ import (
 )
 
 // A replica outside of the ISR may have committed records that all others have lost. It may have left the ISR a moment ago, or have
-// been catching up. But a replica gets the records of a leader epoch only with its role in that epoch. So the state notes the first
-// epoch that began without it: its "departure". A log with a record of that epoch has everything that the replica can have.
+// been catching up. But a replica can fetch the records of a leader epoch only after the controller has told it of that epoch. So the
+// partition's state notes the first epoch that began without the replica: its "departure". A log with a record of that epoch has
+// everything that the replica can have.
 
-// nextDepartures returns the departures of the next state. They cause no write of their own.
+// nextDepartures returns the departures of the next state. A change of the departures alone is not written to ZooKeeper.
 func (p *Partition) nextDepartures(e Event, next zkmeta.PartitionState) (departures []zkmeta.Departure) {
 	for _, id := range p.replicasAfter(e) {
 		r := p.Replica(id)

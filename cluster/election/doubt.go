@@ -31,7 +31,8 @@ func (p *Partition) compareLogs() Decision {
 			candidates = append([]int32{elected}, intact...)
 		}
 		d := p.electMostComplete(candidates)
-		// The comparison with an intact log shows that the leader lacks no committed record.
+		// The comparison with an intact log shows that the leader lacks no committed record. But it is not confirmed if it must skip
+		// offsets that a log has given to new records after being set back.
 		d.Confirmed = p.handedOutEnd(d.State.Leader) == 0
 		return d
 	}
@@ -45,8 +46,8 @@ func (p *Partition) compareLogs() Decision {
 	return p.waitOrGiveUp(responded, absent)
 }
 
-// losesFork reports whether a log in doubt forks from an intact one, and has to give way. Its later leader epoch proves nothing,
-// because that may be damaged. It stays a candidate only if it alone is known to be committed beyond the fork.
+// losesFork reports whether a log in doubt forks from an intact one, and has to give way. A later leader epoch in it proves nothing,
+// because the epoch may be damaged. The log in doubt stays a candidate only if it alone is known to be committed beyond the fork.
 func (p *Partition) losesFork(inDoubt, intact int32) bool {
 	fork, forks := logend.Fork(p.Logs[inDoubt], p.Logs[intact])
 	isAloneCommitted := p.Logs[inDoubt].Committed > fork && p.Logs[intact].Committed <= fork

@@ -46,7 +46,7 @@ func FindGap(p Partition, leader int32) Gap {
 	}
 	end := p.Logs[leader].End
 	p.Logs = withoutDamagedNumbers(p.Logs, end.Offset)
-	handedOut := p.handedOutEnd(leader)
+	handedOut := p.handedOutEnd(leader)                               // the end of the offsets that a set-back log has given to new records, or 0
 	if handedOut > 0 && slices.ContainsFunc(p.Replicas, p.isIntact) { // no committed record is lost
 		return Gap{From: end.Offset, To: handedOut, Committed: end.Offset, Cause: replicastatus.ShortLog}
 	}
@@ -62,6 +62,7 @@ func FindGap(p Partition, leader int32) Gap {
 	return Gap{From: end.Offset, To: limit, Committed: committed, Cause: p.causeOfLoss(), IsGuess: !isKnown}
 }
 
+// withoutDamagedNumbers forgets the limits and high watermarks that lie implausibly far beyond end.
 func withoutDamagedNumbers(logs map[int32]logend.Log, end int64) map[int32]logend.Log {
 	isTooFar := func(offset int64) bool { return offset > end && offset-end > maxLostOffsets }
 	logs = maps.Clone(logs)
@@ -94,8 +95,8 @@ func (p *Partition) highestCommitted() (committed int64) {
 	return committed
 }
 
-// offsetLimit returns an offset above all lost ones, or 0 if none is lost. Any replica that had all committed records would do for
-// that. But the highest limit also covers what only the last leader has acknowledged, with acks=1.
+// offsetLimit returns an offset above all lost ones, or 0 if none is lost. The limit of any trusted replica would be enough. But the
+// highest limit also covers what only the last leader has acknowledged, with acks=1.
 func (p *Partition) offsetLimit(lossIsProven bool, committed int64) (limit int64, isKnown bool) {
 	for id, log := range p.Logs {
 		isDisproved := lossIsProven && max(log.Limit, log.End.Offset) < committed
@@ -133,9 +134,9 @@ func (p *Partition) causeOfLoss() replicastatus.Cause {
 	return replicastatus.ShortLog
 }
 
-// KnowsGap reports whether a replica would find its gap by itself, once it is elected. A replica that has not had all committed
-// records would not, because its own limit says nothing about them. Nor would one that must skip what another log has
-// handed out.
+// KnowsGap reports whether a replica would find its gap by itself, once it is elected. A replica that has not had all committed records
+// would not, because its own limit says nothing about them. Nor would one that must skip the offsets that a set-back log has handed
+// out.
 func KnowsGap(p Partition, id int32) bool { return p.isTrusted(id) && p.handedOutEnd(id) == 0 }
 
 // After returns what is left of the gap if the log turns out to end at this offset.

@@ -87,7 +87,8 @@ func (p *Partition) electOutsideISR() Decision {
 	if len(candidates) > 1 && p.Logs == nil {
 		return Decision{NeedsLogs: true}
 	}
-	// An intact replica comes first, so that it wins among equal logs. It needs no gap. One that vouches is next: it need not guess its gap.
+	// An intact replica comes first, so that it wins among equal logs. It needs no gap. One that vouches is next: it knows a limit for
+	// its gap, and need not guess.
 	responded := lists.Filter(candidates, p.hasResponded)
 	leader := p.mostComplete(slices.Concat(lists.Filter(responded, p.isIntact), lists.Filter(responded, p.vouches), responded))
 	if leader == zkmeta.NoLeader { // no candidate has reported its log, so a member of the ISR is the best guess

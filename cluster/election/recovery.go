@@ -46,7 +46,7 @@ func (p *Partition) recoveryAfterRestore() *zkmeta.Recovery {
 	return r
 }
 
-// withRecovery returns the facts for the gap of a leader that is recovering. p.Logs has only its log.
+// withRecovery returns p with the stored Recovery merged into the leader's log, as input for FindGap. p.Logs has only that log.
 func (p Partition) withRecovery(leader int32) Partition {
 	r := p.State.Recovery
 	if r == nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
-// A log that was "set back" to an older state has the doubt Outdated. It may have led before anybody noticed that. So other replicas
-// may have replicated it, and have joined the ISR without the records that it lacks. This file has the rules for that case.
+// A log that was set back has the doubt Outdated. It may have led before anybody noticed that. So other replicas may have replicated
+// it, and have joined the ISR without the records that it lacks. This file has the rules for that case.
 
 // LacksCommitted reports whether log a lacks committed records of log b, and from which offset on. It is false if a has committed
 // other records in their place, because one of the two must then give up its records anyway.
@@ -32,8 +32,8 @@ func (p *Partition) isTrusted(id int32) bool {
 
 func (p *Partition) isOutdated(id int32) bool { return p.Logs[id].Doubt == replicastatus.Outdated }
 
-// followsSetBackLog reports whether some log was set back, and this replica lacks committed records too. An unclean election explains
-// that otherwise: it has given those records up.
+// followsSetBackLog reports whether some log was set back, and this replica lacks committed records too. It is false after an unclean
+// election, which has given those records up on purpose.
 func (p *Partition) followsSetBackLog(id int32) bool {
 	if p.State.AfterUnclean || !p.hasResponded(id) || !slices.ContainsFunc(p.Replicas, p.isOutdated) {
 		return false
@@ -45,8 +45,8 @@ func (p *Partition) followsSetBackLog(id int32) bool {
 	return hasMore(p.Objection) || slices.ContainsFunc(p.Replicas, func(other int32) bool { return hasMore(p.Logs[other]) })
 }
 
-// handedOutEnd returns the end of the offsets that a log has handed out after it was set back, if that is beyond the leader's log.
-// Otherwise it returns 0.
+// handedOutEnd returns the end of the offsets that a log has given to new records ("handed out") after it was set back, if that is
+// beyond the leader's log. Otherwise it returns 0.
 func (p *Partition) handedOutEnd(leader int32) (end int64) {
 	own := p.Logs[leader]
 	for id, log := range p.Logs {

@@ -27,15 +27,15 @@ type Agent struct {
 	events  eventLog
 
 	// Only the tick goroutine uses these two fields.
-	reported         cluster.LinkReport
-	lastTrafficCheck machine.Time // when addTraffic last looked for stalled requests
+	reported         cluster.LinkReport // the last report that was passed to the controller
+	lastTrafficCheck machine.Time       // when addTraffic last looked for stalled requests
 
 	// While the other brokers may be replacing this one, it must not acknowledge a record that no other replica has. While the broker
 	// is unconfirmed, produce requests with acks=1 are held back.
 	confirmedUntil  atomic.Int64 // a lock-free copy of Machine.ConfirmedUntil
 	mustReleaseAcks atomic.Bool  // the broker has been confirmed again, so the next tick completes those requests
 
-	restriction atomic.Int32
+	restriction atomic.Int32 // how far the listeners are closed; see listeners.go
 	// newestRole is the last entry of LeaderAndIsr that the broker has got. Metadata requests wait until the metadata cache shows it.
 	newestRole atomic.Pointer[role]
 
@@ -146,6 +146,8 @@ func (a *Agent) withMachine(use func(now machine.Time)) {
 	}
 }
 
+// publishConfirmation stores the time until which this broker is confirmed. If it was unconfirmed before, the next tick releases the
+// held produce requests.
 func (a *Agent) publishConfirmation(now, until machine.Time) {
 	oldUntil := machine.Time(a.confirmedUntil.Swap(int64(until)))
 	if oldUntil < now && until >= now {

@@ -9,14 +9,16 @@
 //
 // docs/design/failover.md has the rules and their reasons.
 //
-// The state machine in package machine makes all decisions. This package connects it to the clock, the network and ZooKeeper.
+// The state machine in package machine makes all decisions. The Agent connects it to the clock, the network, ZooKeeper, and the broker
+// in which it runs (the host).
 //
 // # Words
 //
 //   - A member is one registration of a broker that takes part in fail-over. It is active until that registration ends. The
 //     membership is what ZooKeeper holds about fail-over: the members, their votes and the evictions.
 //   - The members form a ring. A member's peers are the other members, and its neighbours are the nearest two on each side.
-//   - A probe is a small request that checks whether a peer is alive. The timeout is gracchus.failover.timeout.ms.
+//   - A probe is a small request that checks whether a peer is alive. A peer is in doubt if it may just have failed. The timeout is
+//     gracchus.failover.timeout.ms.
 //   - A vote says that the voter cannot reach the suspect, and its evidence says how the probes failed. A member that reaches too
 //     few others is cut off, and votes against itself instead.
 //   - To evict a broker is to delete its registration, although its ZooKeeper session goes on.

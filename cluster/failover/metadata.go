@@ -15,8 +15,6 @@ import (
 // A client asks for metadata as soon as its leader fails. If the response still names that leader, the client backs off,
 // and franz-go does so for five seconds. It is faster to delay the response until there are new leaders.
 //
-// The state machine knows which brokers may just have failed: these are in doubt.
-//
 // A client can notice a crash a moment before the brokers do. In a small cluster, all other brokers are neighbours. There, some requests
 // wait for one probe to each of them although no failure is known. That is a "check".
 
@@ -44,7 +42,7 @@ func (a *Agent) OnRole(tp protocol.TopicPartition, leaderEpoch int32) {
 func (a *Agent) MetadataWait() func(context.Context) {
 	a.mu.Lock()
 	now := a.now()
-	isProbing := len(a.probers) > 0
+	isProbing := len(a.probers) > 0 // fail-over is on, and there are other brokers
 	anyInDoubt := len(a.machine.InDoubt(now)) > 0
 	isSmallCluster := a.machine.WatchesAll()
 	isTimeForCheck := a.startOrJoinCheck(now) // only keeps the time; awaitMetadata has the probes sent
@@ -105,6 +103,7 @@ func (a *Agent) awaitMetadata(ctx context.Context) {
 	_, _ = a.cfg.View.Wait(ctx, func(s *cluster.Snapshot) bool { return !a.hasNewerRole(s) })
 }
 
+// hasNewerRole reports whether this broker has just got a role that a snapshot does not show yet.
 func (a *Agent) hasNewerRole(s *cluster.Snapshot) bool {
 	r := a.newestRole.Load()
 	if r == nil || time.Since(r.receivedAt) >= maxMetadataWait {

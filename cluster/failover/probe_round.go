@@ -20,7 +20,7 @@ func (a *Agent) roundFindsStale(ctx context.Context) bool {
 	round := a.roundSince(began)
 	for _, id := range round.pending {
 		if p := a.probers[id]; p != nil {
-			async.Signal(p.due)
+			async.Signal(p.due) // makes the prober send its next probe at once
 		}
 	}
 	a.mu.Unlock()
@@ -40,10 +40,10 @@ func (a *Agent) roundFindsStale(ctx context.Context) bool {
 }
 
 type roundProgress struct {
-	pending          []zkmeta.MemberID
+	pending          []zkmeta.MemberID // the neighbours that have not responded yet
 	neighbourIsStale bool
 	brokersInDoubt   []int32
-	changed          chan struct{}
+	changed          chan struct{} // closed after the state machine's next input, such as the response to a probe
 }
 
 // roundSince returns the progress of the round that started at began. The caller holds a.mu.

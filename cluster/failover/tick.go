@@ -76,7 +76,7 @@ func (a *Agent) tickInput() machine.Tick {
 	t.ZooKeeper = a.writer.zooKeeperState(t.Timeout)
 	a.addTraffic(&t)
 	if a.restriction.Load() == openToBrokersOnly {
-		t.RolesEpoch = a.host.RolesEpoch()
+		t.RolesEpoch = a.host.RolesEpoch() // needed only while the broker waits for its roles
 	}
 	return t
 }

@@ -30,7 +30,7 @@ type writer struct {
 	errors   loglimit.Limit
 	observed *zkmeta.Membership // the membership that the state machine was given last
 
-	outdated           atomic.Bool
+	outdated           atomic.Bool                // the membership must be read again
 	currentStep        atomic.Pointer[writerStep] // nil between steps
 	stepOfServerChange *writerStep                // the step during which changeServer last moved to another ZooKeeper server
 }
@@ -90,7 +90,7 @@ func (w *writer) step(ctx context.Context) error {
 		}
 	}
 	a.mu.Lock()
-	next := m.Next()
+	next := m.Next() // the write that the state machine asks for, or nil
 	self := m.Self()
 	isMember := m.IsMember()
 	membership := m.Membership()
@@ -102,17 +102,17 @@ func (w *writer) step(ctx context.Context) error {
 	if _, registers := next.(machine.Register); registers && a.restriction.Load() != openToBrokersOnly {
 		return nil
 	}
-	if next != nil {
+	if next != nil { // the next step reads the result of this write
 		w.requestRead()
 	}
 	switch next := next.(type) {
 	case machine.Join:
 		return w.zk.Members.Join(ctx, membership, self)
-	case machine.Remove:
+	case machine.Remove: // fail-over was turned off
 		return w.zk.Members.Remove(ctx, membership, self.Broker)
 	case machine.Vote:
 		return w.zk.Members.Vote(ctx, membership, zkmeta.Vote(next))
-	case machine.Withdraw:
+	case machine.Withdraw: // deletes a vote of this broker
 		return w.zk.Members.Withdraw(ctx, membership, zkmeta.Vote(next))
 	case machine.Evict:
 		return w.zk.Members.Evict(ctx, membership, zkmeta.Eviction(next))
@@ -174,7 +174,7 @@ func (w *writer) confirm(ctx context.Context, c machine.Confirm) error {
 	}
 	a.withMachine(func(now machine.Time) { a.machine.Confirmed(now, began, c) })
 	// Until this check, the broker could not be sure that it still leads, so produce requests with acks=1 have waited for the
-	// followers. Make the agent's next tick release the waiting requests.
+	// followers. Make the agent's next tick release those requests.
 	a.mustReleaseAcks.Store(true)
 	return nil
 }

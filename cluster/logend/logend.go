@@ -1,5 +1,6 @@
 // Package logend asks brokers where the logs of their replicas end. After a power failure or the loss of a disk, this shows which
-// replica has the most records, whether or not it is the leader. Package election defines the words, such as in doubt and wait.
+// replica has the most records, whether or not it is the leader. A replica is in doubt if its log may have lost records. If such a
+// replica is elected, it waits before it leads, because other replicas may have those records.
 //
 // It first asks with OffsetForLeaderEpoch, to which Gracchus responds with the end offset and the epoch of the last record. Kafka
 // and earlier releases of Gracchus give no such answer. They are then asked with ListOffsets, which gives only the offset.
@@ -55,7 +56,7 @@ type Response struct {
 	Err error
 }
 
-const chunk = 1000
+const chunk = 1000 // partitions in one request
 
 // Ask asks a broker for the log ends of its replicas. The result contains all partitions,
 // unless the connection fails.

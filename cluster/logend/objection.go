@@ -7,8 +7,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// objectionTag is the tagged field of a partition in an OffsetForLeaderEpoch request with which a follower objects to a truncation.
-// It has the End of the follower's log, and then the same as detailsTag. A later release may append to it.
+// objectionTag is the tagged field of a partition in an OffsetForLeaderEpoch request with which a follower objects to a truncation that
+// would remove committed records. It has the End of the follower's log, and then the same as detailsTag. A later release may append to
+// it.
 const objectionTag = 10_001
 
 // WriteObjection adds a follower's log to the partition of a request. It leaves out what the leader does not compare.
@@ -24,7 +25,7 @@ type Objection struct {
 	Log         Log   // the follower's
 }
 
-// Objections are those of one follower.
+// Objections are the objections of one follower.
 type Objections map[protocol.TopicPartition]Objection
 
 // ObjectionsIn returns the objections in a request, or nil if it has none. A malformed one counts as missing.

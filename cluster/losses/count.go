@@ -23,13 +23,14 @@ type Counter struct {
 
 	newPage  *session.Watch
 	watches  [zkmeta.LossPages]*session.Watch
-	outdated [zkmeta.LossPages]atomic.Bool
+	outdated [zkmeta.LossPages]atomic.Bool // the pages that must be read again
 
 	mu      sync.Mutex // guards the next two fields
 	counts  [zkmeta.LossPages]count
 	isKnown bool
 }
 
+// count counts reports, and the certain and possible losses in them. A merged report stands for several losses.
 type count struct{ reports, certain, possible int }
 
 // NewCounter returns a Counter that must get the events of the session (OnSession).

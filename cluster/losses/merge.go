@@ -52,8 +52,9 @@ func shorten(text string) string {
 	return strings.ToValidUTF8(text, "?")
 }
 
+// add adds reports to those of a page. A repeated report updates the stored one. If a subject gets too many, its oldest two are merged.
 func add(stored, added []replicastatus.Loss) []replicastatus.Loss {
-	positions := map[subject][]int{}
+	positions := map[subject][]int{} // in stored, the oldest first
 	for i, l := range stored {
 		positions[subjectOf(l)] = append(positions[subjectOf(l)], i)
 	}
@@ -90,7 +91,7 @@ func repeats(l, stored replicastatus.Loss) bool {
 	if l.Detail != stored.Detail { // for example, two relay topics have the same target
 		return false
 	}
-	if (l.Cause == replicastatus.DamagedLog) != (stored.Cause == replicastatus.DamagedLog) { // a skip and a gap are two losses
+	if (l.Cause == replicastatus.DamagedLog) != (stored.Cause == replicastatus.DamagedLog) { // skipped damage and a gap at the same offset are two losses
 		return false
 	}
 	return stored.Merged.Count == 0 && l.From == stored.From && l.TopicID == stored.TopicID && l.ProducerID == stored.ProducerID

@@ -1,8 +1,9 @@
 // Package losses keeps the reports about lost records in ZooKeeper, until an operator acknowledges them.
 //
-// One power failure can cause a report for each partition, and those partitions have no leader until it is stored. So the reports
-// share a fixed number of znodes ("pages"), and any number of them takes at most one write for each page. A hash of its subject
-// chooses the page of a report. So a repeated report meets the first one there, whichever broker has written that.
+// One power failure can cause a report for each partition, and those partitions have no leader until it is stored. So the reports share
+// a fixed number of znodes ("pages"), and any number of them takes at most one write for each page. A report's subject is its kind with
+// its partition or transactional id. A hash of the subject chooses the page. So a repeated report meets the first one there, whichever
+// broker has written that.
 //
 // The storage is bounded, although nobody may ever acknowledge. Old reports are merged, and keep only their count (merge.go).
 package losses
@@ -22,7 +23,7 @@ import (
 )
 
 const (
-	// timeout limits each operation of a Store. One that is repeated does not write the finished pages again.
+	// timeout limits each operation of a Store. An operation that is repeated does not write the finished pages again.
 	timeout = 20 * time.Second
 	// pagesAtOnce is how many pages are read or changed at a time. The rest of the session's requests stay free for the controller.
 	pagesAtOnce = 8

@@ -15,9 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// call is one request, with a channel for its result. A call first waits in the queue of a link, which sends the requests for
-// one broker over one conn. Once written, the call waits in conn.inFlight. Whichever goroutine takes a call out of
-// one of these lists either passes it on or completes it, so each call is completed once.
+// A call first waits in the queue of a link. Once written, the call waits in conn.inFlight. Whichever goroutine takes a call out of one
+// of these lists either passes it on or completes it, so each call is completed once.
 type call struct {
 	ctx      context.Context
 	req      kmsg.Request
@@ -42,13 +41,13 @@ type conn struct {
 	timeout        time.Duration
 	maxFrame       int32
 	brokerVersions map[int16]versionRange // versions that the broker supports; nil before ApiVersions; used by the link only
-	slots          chan struct{}          // limits the requests in flight; no budget.Slots, because three events end a wait
+	slots          chan struct{}          // limits the requests in flight: the link puts a token in, and conn.read takes it out
 	dead           chan struct{}
 
 	mu       sync.Mutex
 	inFlight []inFlightCall // in the order of writing
 	err      error
-	nextID   int32
+	nextID   int32 // the next correlation id
 }
 
 type inFlightCall struct {

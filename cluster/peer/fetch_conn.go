@@ -35,8 +35,8 @@ type FetchConn struct {
 	netConn   net.Conn    // nil if not connected
 	auth      *authn.Conn // the authentication of this connection, nil if the leader wants none
 	id        int32
-	out, in   []byte
-	lastLarge time.Time
+	out, in   []byte    // the last request and the last response
+	lastLarge time.Time // when a response was last larger than keptResponse
 }
 
 // Open takes over a new connection.
@@ -45,7 +45,7 @@ func (l *FetchConn) Open(conn net.Conn) {
 	if l.auth != nil {
 		conn = l.auth.Conn // nowait.Wrap needs the TCP connection itself
 	}
-	l.netConn = nowait.Wrap(conn)
+	l.netConn = nowait.Wrap(conn) // makes reads and writes cheaper for Go's scheduler
 }
 
 // Reauthenticate authenticates again if the SASL session ends soon (KIP-368).

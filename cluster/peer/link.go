@@ -23,11 +23,11 @@ type link struct {
 	key        linkKey
 	queue      chan *call
 	brokerGone chan struct{}
-	silence    Silence
+	silence    Silence // notices that the broker leaves requests without a response
 
 	conn     *conn
-	epoch    int64 // the broker epoch that the last call named
-	failures int
+	epoch    int64     // the broker epoch that the last call named
+	failures int       // failed dials since the last success
 	nextDial time.Time // no dial before this time
 }
 
@@ -63,6 +63,7 @@ func (l *link) handle(ctx context.Context, c *call) {
 	l.write(ctx, c)
 }
 
+// prepare connects if necessary, and chooses the request's version.
 func (l *link) prepare(ctx context.Context, c *call) error {
 	if err := c.ctx.Err(); err != nil {
 		return err

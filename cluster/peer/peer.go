@@ -1,6 +1,7 @@
-// Package peer sends requests to the brokers of the cluster, including this one, and
-// returns their responses. A Pool keeps the connections, and its method Send sends a request. "The view" is this broker's
-// metadata cache.
+// Package peer sends requests to the brokers of the cluster, including this one, and returns their responses. A Pool keeps the
+// connections, and its method Send sends a request. "The view" is this broker's metadata cache. A link sends the requests for one
+// broker and Purpose, from a queue and over one connection. A call is a request with a channel for its result. A probe is a small
+// request that checks whether a broker is alive.
 package peer
 
 import (
@@ -65,7 +66,8 @@ const (
 	ForRemoteOffsets
 	// ForRemoteMetadataWrites is for the writes to __remote_log_metadata, which can wait long for followers.
 	ForRemoteMetadataWrites
-	// ForShareClaims is for the claims of share groups, which package share defines. Consumers wait for the result.
+	// ForShareClaims is for claims, with which a broker asks the others to send a consumer of a share group nothing for a few seconds.
+	// Consumers wait for the result.
 	ForShareClaims
 	// ForTransactionInquiries is for the questions of leaders to transaction coordinators, which may read their logs to answer.
 	ForTransactionInquiries

@@ -15,8 +15,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// Pool sends requests to brokers, including this one. It keeps one "link" for each broker and purpose: a queue of requests, a
-// connection, and a goroutine that writes the requests. Each connection has another goroutine that reads. Stop ends them all.
+// Pool sends requests to brokers, including this one. It keeps one link for each broker and purpose, whose goroutine writes the
+// requests. Each connection has another goroutine that reads. Stop ends them all.
 //
 // Pool is safe for concurrent use. mu guards the maps and whether the pool is started; it is held only for map accesses.
 type Pool struct {

@@ -36,7 +36,7 @@ func (p *Pool) DialProbes(ctx context.Context, e cluster.Endpoint, timeout time.
 	if err != nil {
 		return nil, err
 	}
-	nc = nowait.Wrap(nc)
+	nc = nowait.Wrap(nc) // makes reads and writes cheaper for Go's scheduler
 	c := newConn(nc, e, Config{RequestTimeout: timeout, MaxResponse: 1 << 20, MaxInFlight: 1})
 	p.wg.Go(c.read)
 	return &ProbeConn{c}, nil

@@ -41,7 +41,7 @@ func (p *Pool) Send(ctx context.Context, to Target, req kmsg.Request) (kmsg.Resp
 	default:
 		return nil, fmt.Errorf("%s to broker %d: %w", kmsg.NameForKey(req.Key()), to.Broker, ErrQueueFull)
 	}
-	l.silence.Sent()
+	l.silence.Sent() // lets fail-over notice a broker that leaves requests without a response
 	return p.awaitResponse(l, c, stopped)
 }
 
@@ -62,7 +62,7 @@ func (p *Pool) awaitResponse(l *link, c *call, stopped <-chan struct{}) (kmsg.Re
 	for {
 		isAvailable, changed := p.availability(to)
 		if !isAvailable || pathIsBroken {
-			async.Signal(l.brokerGone)
+			async.Signal(l.brokerGone) // makes the link close its connection
 			return nil, fmt.Errorf("%s to broker %d: %w", kmsg.NameForKey(c.req.Key()), to.Broker, ErrGone)
 		}
 		select {

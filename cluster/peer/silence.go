@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 )
 
-// Silence notices that a broker leaves requests without a response. It reads no clock, so it costs a request nearly
-// nothing. Instead, its user calls Take at intervals, and a broker counts as silent if it gives no response for one whole
-// interval while a request waits. It is safe for concurrent use.
+// Silence notices that a broker leaves requests without a response, so that fail-over probes it. It reads no clock, so it costs a
+// request nearly nothing. Instead, its user calls Take at intervals, and a broker counts as silent if it gives no response for one
+// whole interval while a request waits. It is safe for concurrent use.
 type Silence struct{ state atomic.Int32 }
 
 const (

@@ -121,7 +121,7 @@ func (a *Allocator) Next(ctx context.Context) (int64, error) {
 type takeResult struct {
 	id           int64
 	hasID        bool
-	needsBlock   bool
+	needsBlock   bool            // the ids are used up, or soon will be, so the caller must request another block
 	blockArrived <-chan struct{} // only without an id: closed when the next block has come
 }
 
@@ -130,7 +130,7 @@ func (a *Allocator) take() takeResult {
 	defer a.mu.Unlock()
 	for _, b := range []*block{&a.current, &a.reserve} {
 		if a.cfg.OldIDs != nil && b.first < a.cfg.OldIDs() {
-			b.next = b.end
+			b.next = b.end // drops the block
 		}
 	}
 	if a.current.isUsedUp() && a.reserve.next < a.reserve.end {

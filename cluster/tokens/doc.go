@@ -2,6 +2,6 @@
 // from any broker, and passes it to other processes, such as the workers of a job. Until the token expires, those
 // processes can authenticate as that client without knowing its password.
 //
-// The tokens are stored in ZooKeeper, and [Manager] caches them. Their secrets are not stored: each broker
-// computes them from the tokens' ids and delegation.token.secret.key.
+// The tokens are stored in ZooKeeper, and [Manager] caches them. A token's secret, its HMAC, is not stored: each broker computes it
+// from the token's id and delegation.token.secret.key.
 package tokens

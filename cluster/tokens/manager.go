@@ -33,8 +33,8 @@ type Manager struct {
 	// deleted meanwhile does not come back. Both take the zxid of the token's last change, and ignore older versions.
 	tokens   *store
 	listener *zkmeta.Listener // keeps the cache current
-	changes  loglimit.Limit
-	expiring async.Group
+	changes  loglimit.Limit   // limits the log lines about tokens that clients create and delete
+	expiring async.Group      // deletes expired tokens
 }
 
 // maxTokens is how many tokens there can be. All brokers list them in one response of ZooKeeper, and

@@ -112,7 +112,7 @@ func (s *store) all() []*entry {
 // credential returns the SCRAM credential against which a client's proof is checked. Its password is the token's HMAC in
 // base64.
 func (e *entry) credential(m scram.Mechanism) (scram.Credential, error) {
-	c := &e.credentials[m-1]
+	c := &e.credentials[m-1] // mechanisms are numbered from 1
 	c.once.Do(func() {
 		c.credential, c.err = scram.NewCredential(m, base64.StdEncoding.EncodeToString(e.HMAC), scram.MinIterations)
 	})

@@ -47,6 +47,7 @@ func (r *Rule) violations(c Change) (found []Violation) {
 		if !known || whole.allows(value) || !c.Changes(whole.Subject) {
 			continue
 		}
+		// Some topics are exempt from a bound, or from a part of it.
 		b := c.To.boundFor(whole)
 		if b == nil || b.allows(value) {
 			continue

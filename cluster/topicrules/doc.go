@@ -1,10 +1,11 @@
-// Package topicrules parses the rules for topics, and judges changes by them. It is pure. The brokers enforce its verdicts in
-// package cluster/topics and in the controller, and doctor lists the topics that break a rule.
+// Package topicrules parses the rules for topics, and judges changes by them. It is pure. The brokers enforce its verdicts in package
+// cluster/topics and in the controller, and "gracchus doctor" lists the topics that break a rule.
 //
 // The rules are dynamic settings of all brokers, whose names are in package config/ruleconfig. These are the words:
 //
 //   - A rule "covers" the topics whose names match its pattern. A topic must obey all rules that cover it.
-//   - A "bound" limits the partitions, the replicas or one setting. It applies to the value in effect, which may be a default.
+//   - A "bound" limits one "subject": the partitions, the replicas or one setting. It applies to the value in effect, which may be a
+//     default.
 //   - A "protected" topic cannot be deleted or trimmed. It refuses the changes that package config/dataloss lists.
 //   - The "name pattern" is one more setting. The name of each new topic must match it.
 //

@@ -18,6 +18,7 @@ func (t Topic) hasAllowedName(pattern Pattern) bool {
 	if pattern.Text == "" || pattern.Matches(t.Name) {
 		return true
 	}
+	// The helper topics of a relay topic are named after it.
 	for _, suffix := range []string{relayconfig.FailedSuffix, relayconfig.CheckSuffix} {
 		if relay, isOfRelay := strings.CutSuffix(t.Name, suffix); isOfRelay && pattern.Matches(relay) {
 			return true
@@ -31,6 +32,7 @@ func (t Topic) isOfQueue() bool {
 	return groupconfig.TakesDeadLetters(t.Overrides) && strings.HasPrefix(t.Name, groupconfig.DefaultDeadLetterPrefix)
 }
 
+// streamsSettings are the settings that Kafka Streams chooses for its internal topics.
 var streamsSettings = []string{"cleanup.policy", "retention.ms", "segment.bytes", "min.compaction.lag.ms", "message.timestamp.type"}
 
 // boundFor returns the part of a bound that the topic must obey, or nil.
@@ -62,6 +64,7 @@ var repartitionName = lazyregexp.New(`-repartition$|-(?i:subscription-(registrat
 // IsRepartitionName reports whether a topic is named like a repartition topic.
 func IsRepartitionName(name string) bool { return repartitionName().MatchString(name) }
 
+// isOfStreams reports whether Kafka Streams has created the topic for its own use.
 func (t Topic) isOfStreams() bool {
 	return t.isRepartition() || (t.hasStreamsSettings() && strings.HasSuffix(t.Name, "-changelog"))
 }

@@ -16,8 +16,8 @@ type Pattern struct {
 	Text string
 	expr *regexp.Regexp // nil if Text is empty or has a mistake
 
-	// Each new topic meets every rule, and package regexp takes half a microsecond for a name. Most patterns begin or end with
-	// plain text, such as orders-.*, and that decides much sooner.
+	// Each new topic is compared with every rule, and package regexp takes half a microsecond for a name. Most patterns begin or end
+	// with plain text, such as orders-.*, and that decides much sooner.
 	prefix, suffix string
 	anyBetween     bool // only .* stands between prefix and suffix
 }
@@ -31,6 +31,7 @@ func (p Pattern) Matches(name string) bool {
 	return p.anyBetween || p.expr.MatchString(name)
 }
 
+// findEnds sets prefix, suffix and anyBetween.
 func (p *Pattern) findEnds(tree *syntax.Regexp) {
 	parts := []*syntax.Regexp{tree}
 	if tree.Op == syntax.OpConcat {

@@ -48,8 +48,8 @@ func (s *Set) CheckTrim(t Topic) error {
 	return nil
 }
 
-// Loss says how a change of settings can delete the topic's records, as a reason for Refuse. It is "" if the change is harmless.
-// It assumes the worst of each unknown default.
+// Loss says how a change of settings can delete the topic's records, as a reason for Refuse. Such a text is called a loss. It is "" if
+// the change is harmless. It assumes the worst of each unknown default.
 func (c Change) Loss() string {
 	losses := dataloss.Find(kmsg.ConfigResourceTypeTopic, c)
 	if len(losses) > 0 {

@@ -17,8 +17,10 @@ type Topic struct {
 	Defaults   map[string]string // what it inherits from a broker; a missing value is unknown
 }
 
+// localPrefix begins the two settings for the retention of a tiered topic on the brokers' disks.
 const localPrefix = "local."
 
+// value returns the value of a subject that is in effect.
 func (t Topic) value(subject string) (value string, known bool) {
 	switch subject {
 	case ruleconfig.Partitions:
@@ -52,6 +54,7 @@ func (c Change) Before(subject string) string { return c.From.lossValue(subject)
 // After returns the new value of a subject.
 func (c Change) After(subject string) string { return c.To.lossValue(subject) }
 
+// lossValue returns a value as package dataloss takes it.
 func (t Topic) lossValue(subject string) string {
 	value, known := t.value(subject)
 	if !known {

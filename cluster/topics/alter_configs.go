@@ -70,7 +70,7 @@ func (m *Manager) updateConfigs(ctx context.Context, topic string, edit func(ove
 		if err := m.checkChange(ctx, found[0], change); err != nil {
 			return err
 		}
-		addFixedRelayValues(overrides)
+		addFixedRelayValues(overrides) // a relay topic has fixed values, such as an unlimited retention
 		return m.checkSettingsByRules(ctx, found[0], change, opts.forMirror)
 	}
 	entity := zkmeta.TopicConfig(topic)

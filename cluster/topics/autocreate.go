@@ -32,13 +32,13 @@ func (m *Manager) AutoCreate(ctx context.Context, name string) error {
 		return ErrBeingCreated
 	}
 	defer m.doneCreating(name)
-	if m.Mirrors.isLeftToMirror(name) {
+	if m.Mirrors.isLeftToMirror(name) { // a mirror will create it as a copy
 		return kerr.UnknownTopicOrPartition
 	}
 	const validateOnly = false
 	results := m.createBatch(ctx, []CreateRequest{m.autoCreateRequest(name)}, m.newCreateOptions(ctx, validateOnly))
 	err := results[0].Err
-	collides := errors.Is(err, kerr.InvalidTopicException)
+	collides := errors.Is(err, kerr.InvalidTopicException) // the name itself is valid, so it is too similar to another
 	if collides || errors.Is(err, kerr.PolicyViolation) {
 		m.logRefusal("cannot create a topic for a client", name, err)
 	}

@@ -29,6 +29,7 @@ type layerReader struct {
 	peers    peer.Sender
 }
 
+// brokerLayers are the three layers of one broker's settings.
 type brokerLayers struct {
 	id     int32
 	static map[string]string // from its file
@@ -56,6 +57,7 @@ func (b brokerLayers) defaults() map[string]string {
 	return known
 }
 
+// explain adds to the text of a loss why the broker's defaults are unknown, if they are.
 func (b brokerLayers) explain(loss string) string {
 	if b.err == nil {
 		return loss

@@ -195,7 +195,7 @@ func checkRequestedAssignment(req CreatePartitionsRequest, old, factor, added in
 		return apierror.New(kerr.InvalidReplicaAssignment, "Increasing the number of partitions by %d but %d assignments provided.",
 			added, len(req.Assignment))
 	}
-	var numbers, factors []int32
+	var numbers, factors []int32 // the partitions with a wrong replication factor, and their factors
 	for i, replicas := range req.Assignment {
 		number := int32(old + i)
 		if len(replicas) == 0 {

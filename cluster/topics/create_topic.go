@@ -17,10 +17,11 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
+// createOptions is what the creation of one topic gets from the request as a whole.
 type createOptions struct {
 	validateOnly bool
-	refreshNames func() error
-	tiering      *tieringCheck
+	refreshNames func() error  // updates the index of colliding names
+	tiering      *tieringCheck // refuses a tiered topic if brokers lack tiered storage
 	rules        *ruleCheck
 	// planned is for relay topics. With validateOnly, it has the topics that the same request would create. The value says whether
 	// they are relay topics themselves.

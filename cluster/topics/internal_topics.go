@@ -46,6 +46,7 @@ func (m *Manager) fitToCluster(name string, t Internal) Internal {
 	}
 	replicas, _ := choices.Replicas(name, len(liveBrokers(m.view.Snapshot())))
 	t.ReplicationFactor = max(t.ReplicationFactor, int16(replicas))
+	// After an error, the topic has no value of its own, and inherits the setting.
 	configured, err := strconv.Atoi(t.Configs[internaltopic.MinInSyncSetting])
 	if err != nil {
 		return t

@@ -68,7 +68,7 @@ func (m *Manager) ConfigureMirrored(ctx context.Context, topic string, state mir
 // checkNewMirrored applies the rules of mirrors to a new topic. A client's topic must have no mirror settings. A mirror's
 // topic gets the id of its source, which must not be in use here.
 func (m *Manager) checkNewMirrored(ctx context.Context, req CreateRequest, configs map[string]string) error {
-	if req.SourceID.IsZero() {
+	if req.SourceID.IsZero() { // the request comes from a client
 		for name := range configs {
 			if mirrorconfig.IsTopicSetting(name) {
 				return errMirrorSetting(name)

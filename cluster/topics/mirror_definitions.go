@@ -13,8 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// Mirrors reads the definitions of the mirrors from the dynamic broker settings, and checks what clients change in them and in the
-// settings that they control. It is safe for concurrent use.
+// Mirrors reads the definitions of the mirrors from the dynamic broker settings, and checks what clients change in the definitions and
+// in the settings of the copies. It is safe for concurrent use.
 type Mirrors struct {
 	zk       *zkmeta.Client
 	settings *config.Settings
@@ -22,7 +22,7 @@ type Mirrors struct {
 }
 
 type parsedMirrors struct {
-	of  *config.Broker
+	of  *config.Broker // the snapshot of the settings from which all was parsed
 	all map[string]*mirrorconfig.Mirror
 }
 

@@ -41,7 +41,7 @@ func (m *Manager) checkRelay(ctx context.Context, c overridesChange) error {
 		// With an error, the settings are invalid. Without one, this is an ordinary topic, and there is nothing to check.
 		return err
 	}
-	changed, newlyNamed := c.targets(settings)
+	changed, newlyNamed := c.targets(settings) // the targets of all altered settings, and those among them that are new
 	if c.rights != nil && c.changesRouting() {
 		if err := c.rights(c.topic, changed); err != nil {
 			return err
@@ -79,7 +79,7 @@ func (m *Manager) checkTargets(ctx context.Context, c overridesChange, targets [
 		return err
 	}
 	for i, target := range targets {
-		isRelay, isPlanned := c.planned[target]
+		isRelay, isPlanned := c.planned[target] // planned: the same request would create the target, but only validates
 		if !isPlanned {
 			isRelay = relayconfig.Enabled(configs[i].Values)
 		}

@@ -12,6 +12,7 @@ import (
 // filter for the records in its value. A few other settings have a target as their value, such as the topic for the records that
 // cannot be forwarded.
 
+// overridesChange is a change of the overrides of any topic, whether or not it is a relay topic.
 type overridesChange struct {
 	topic         string
 	before, after map[string]string // before is nil for a new topic; each value in after has been validated
@@ -60,7 +61,7 @@ func (c overridesChange) targets(settings *relayconfig.Settings) (changed, newly
 		case isNew:
 			changed = append(changed, target)
 			newlyNamed = append(newlyNamed, target)
-		case oldValue == c.after[name]:
+		case oldValue == c.after[name]: // the setting stays as it is
 		case strings.HasPrefix(name, relayconfig.RoutePrefix):
 			changed = append(changed, target)
 		case strings.TrimSpace(oldValue) != target: // the value is the target, and it differs in more than white space

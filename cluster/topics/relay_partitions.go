@@ -20,8 +20,9 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// A "decision" is the commit or rollback of a half message, or the cancellation of a timer. It is a record too, and must reach the
-// same partition as the record that it decides.
+// A relay topic can hold a record back: a "half message" waits for a commit or rollback, and a "timer" waits for its time. A timer with
+// an id can be cancelled. Such a commit, rollback or cancel is a "decision". It is a record too, and must reach the same partition as
+// the record that it decides.
 
 // checkRelayExpansion refuses new partitions for a relay topic where they would do harm. Producers choose the partition by the
 // key, so new partitions send a key to another partition than before. That is harmful in two cases:
@@ -54,7 +55,7 @@ func (a leaderAsker) checkNoObstacles(ctx context.Context, topic *cluster.Topic)
 	// A partition may have no leader yet, or its leader may still read the log. So the leaders are asked again until the timeout.
 	ctx, cancel := context.WithTimeout(ctx, emptyCheckTimeout)
 	defer cancel()
-	unchecked := map[int32]bool{}
+	unchecked := map[int32]bool{} // the partitions for which the two cases are not ruled out yet
 	for _, p := range topic.Partitions {
 		unchecked[p.ID] = true
 	}

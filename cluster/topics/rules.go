@@ -89,7 +89,7 @@ func (m *Manager) checkSettingsByRules(ctx context.Context, stored zkmeta.TopicE
 	}
 	protector := rules.Protector(c.topic)
 	var unknown map[string]string
-	if protector == nil || c.withDefaults(unknown).Loss() == "" { // then no default can make the change delete records
+	if protector == nil || c.withDefaults(unknown).Loss() == "" { // unknown defaults are the worst case, so no broker needs to be asked
 		return nil
 	}
 	brokers, err := m.layers.read(ctx, replicasOf(stored))

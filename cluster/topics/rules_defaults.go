@@ -128,6 +128,7 @@ func checkInheritance(rules *topicrules.Set, t coveredTopic, change topicrules.C
 	return rules.CheckBounds(change)
 }
 
+// checkCopies refuses a change of a mirror's definition that could delete records of a protected copy.
 func checkCopies(covered []coveredTopic, c dynconfig.BrokerChange, defaults map[string]string) error {
 	before := mirrorconfig.Parse(mirrorconfig.ClusterSettings(c.Before))
 	after := mirrorconfig.Parse(mirrorconfig.ClusterSettings(c.After))
@@ -137,7 +138,7 @@ func checkCopies(covered []coveredTopic, c dynconfig.BrokerChange, defaults map[
 		if t.protector == nil || !mirrorconfig.StateOf(t.Overrides).IsCopy() || old == nil || next == nil {
 			continue
 		}
-		if old.EarlierRules != next.EarlierRules {
+		if old.EarlierRules != next.EarlierRules { // the mirror starts or stops behaving as in an earlier release
 			note := mirrorconfig.Note(name, mirrorconfig.RulesNote)
 			return t.protector.Refuse(t.Name, "a change of "+note+" "+dataloss.OfMirrorNote(note, old.EarlierRules))
 		}

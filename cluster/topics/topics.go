@@ -2,11 +2,12 @@
 // topics' znodes, which any broker may do. The controller sees the change, elects leaders,
 // and deletes replicas.
 //
-// It enforces the operator's rules for topics, which package topicrules explains.
+// It enforces the operator's rules for topics (package topicrules). A rule covers the topics whose names match. It can bound their
+// settings, and protect them from changes that delete records. A "loss" is a text that says how a change would do that.
 //
-// Relay topics, tiered topics and the copies of mirrors need further checks. Packages relay, tiering and mirror define their
-// words. The overrides of a topic are the settings in which it differs from the broker's defaults. The view is this broker's
-// metadata cache.
+// Relay topics, tiered topics and the copies of mirrors need further checks. A relay topic forwards its records to other topics, its
+// targets. The overrides of a topic are the settings in which it differs from the broker's defaults. The view is this broker's metadata
+// cache.
 package topics
 
 import (
@@ -53,7 +54,7 @@ type Config struct {
 
 // Manager changes topics. Their state is in ZooKeeper, not in the Manager. All methods may be called concurrently.
 type Manager struct {
-	Mirrors *Mirrors
+	Mirrors *Mirrors // the definitions of the mirrors
 
 	cfg        Config
 	zk         *zkmeta.Client
@@ -63,9 +64,9 @@ type Manager struct {
 	collisions *collisionIndex
 	leaders    leaderAsker
 	tiering    tieringAsker
-	layers     layerReader
+	layers     layerReader // reads what topics inherit from each broker
 
-	refusalLines loglimit.Limit
+	refusalLines loglimit.Limit // for logRefusal
 
 	mu       sync.Mutex
 	creating map[string]bool // the topics that are being created automatically; guarded by mu

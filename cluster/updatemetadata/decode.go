@@ -9,8 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// This file decodes UpdateMetadata requests. steps.go explains the requests that carry a whole state.
-
 // Request is a decoded request.
 type Request struct {
 	Header
@@ -102,7 +100,7 @@ type decoder struct {
 func (d *decoder) header() Header {
 	h := Header{ControllerID: d.Int32(), BrokerEpoch: -1}
 	if d.version >= 8 {
-		d.Bool()
+		d.Bool() // skips the field IsKRaftController
 	}
 	h.ControllerEpoch = d.Int32()
 	if d.version >= 5 {

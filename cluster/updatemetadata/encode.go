@@ -2,7 +2,9 @@
 // states of partitions. One request can have a million states, and all brokers get the same ones. The controller therefore
 // encodes each piece once, and a broker decodes straight into the types of its view.
 //
-// Between brokers of Gracchus, the whole state of a large cluster goes in several requests. See [Step].
+// Between brokers of Gracchus, the whole state (the states of all partitions) of a large cluster goes in several requests, its steps.
+// The topics are divided into buckets, each with a checksum. A broker lacks a bucket if it computes another checksum, and only those
+// buckets are sent. See [Step].
 package updatemetadata
 
 import (
@@ -68,7 +70,7 @@ func (e *Partitions) Add(p *cluster.Partition) {
 func (e *Partitions) Reset() { *e = Partitions{Bytes: e.Bytes[:0]} }
 
 func appendPartitionTags(b []byte, p *cluster.Partition) []byte {
-	countAt := len(b)
+	countAt := len(b) // the byte at this position counts the tagged fields
 	b = append(b, 0)
 	if len(p.ELR) > 0 {
 		b[countAt]++

@@ -128,7 +128,7 @@ func (b *ballot) links(minAge time.Duration) cluster.Links {
 	links := cluster.Links{Broken: map[cluster.Link]bool{}, Faulty: map[int32]bool{}}
 	for _, v := range b.votes {
 		switch {
-		case !v.hasStood(minAge):
+		case !v.hasStood(minAge): // too young
 		case isCause[v.Suspect.Broker]:
 			links.Faulty[v.Suspect.Broker] = true
 		case isCause[v.Voter.Broker]: // the voter is to blame, and not the link

@@ -19,7 +19,7 @@ import (
 // minVoteAge returns how old a vote must be before it counts as a broken link. The delay gives further votes time to arrive.
 // In a large cluster, the voter needs one more timeout to find out whether it is cut off itself.
 func (j judge) minVoteAge() time.Duration {
-	patience := j.peers.strictPatience()
+	patience := j.peers.strictPatience() // how long a peer may be silent, allowing for this process's own delays
 	if j.peers.areAllNeighbours() {
 		return patience
 	}
@@ -31,7 +31,7 @@ func (j judge) minVoteAge() time.Duration {
 func (m *Machine) Report() (cluster.LinkReport, bool) {
 	now := m.lastTick
 	j := m.judge()
-	wasJustIsolated := now < m.abstainUntil
+	wasJustIsolated := now < m.abstainUntil // a moment ago, it reached neither ZooKeeper nor enough brokers
 	switch {
 	case !m.On() || !m.isController():
 		return cluster.LinkReport{}, true

@@ -6,11 +6,12 @@ import "time"
 // overloaded cluster all brokers are late now and then, and a fail-over would give the others even more work. A broker that has
 // recently seen delays (late responses, or late ticks of its own timer) therefore waits longer. That wait is its "patience".
 const (
-	delayFactor = 3
-	maxPatience = 5
+	delayFactor = 3                // the patience is this multiple of the longest recent delay
+	maxPatience = 5                // but at most this many timeouts
 	delayPeriod = 15 * time.Second // a delay counts as recent for one to two periods
 )
 
+// delays holds the longest delay of the current period and of the previous one. began is the start of the current period.
 type delays struct {
 	began             Time
 	current, previous time.Duration

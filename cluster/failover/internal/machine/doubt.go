@@ -71,10 +71,10 @@ func (m *Machine) WatchesAll() bool { return m.peers.areAllNeighbours() }
 func (m *Machine) Round(now, began Time) (pending []zkmeta.MemberID, stale bool) {
 	for _, p := range m.peers.probed {
 		switch {
-		case !p.isNeighbour:
+		case !p.isNeighbour: // a round probes only neighbours
 		case !p.everResponded || p.isInDoubt(): // it has never responded, or has stopped, so the round does not wait for it
 		case p.isMerelySlow(now): // waiting for it would make each request as slow as its link
-		case p.lastAnsweredProbeAt < began:
+		case p.lastAnsweredProbeAt < began: // its latest response is for an earlier probe
 			pending = append(pending, p.MemberID)
 		case p.response&StaleView != 0:
 			stale = true

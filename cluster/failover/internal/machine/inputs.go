@@ -36,7 +36,7 @@ type ZooKeeperState struct {
 // paused, and the extra time does not count as silence of its peers.
 func (m *Machine) Tick(now Time, t Tick) {
 	elapsed := now - m.lastTick
-	ran := min(elapsed, m.Interval())
+	ran := min(elapsed, m.Interval()) // the time that counts
 	paused := elapsed - ran
 	m.lastTick = now
 	m.zkState = t.ZooKeeper
@@ -76,7 +76,7 @@ func (m *Machine) Observe(now Time, zk *zkmeta.Membership) {
 	m.supported = m.clusterSupportsFailover(zk)
 	m.ballot.update(zk)
 	if !m.seesOwnRegistration() {
-		m.fence()
+		m.fence() // a member stops serving until it has registered again
 	}
 	m.updateRing(now)
 	m.choosePeersToProbe(now, nil)
@@ -99,6 +99,7 @@ func (m *Machine) clusterSupportsFailover(zk *zkmeta.Membership) bool {
 	return hasOtherBrokers && !zk.Unreadable && zkmeta.CommonLevels(zk.Brokers)[feature.Failover] > 0
 }
 
+// recordDepartures notes which brokers have lost their registration between two reads. Metadata responses wait for their successors.
 func (m *Machine) recordDepartures(now Time, before, after *zkmeta.Membership) {
 	for _, b := range before.Brokers {
 		m.departedAt[b.ID] = now

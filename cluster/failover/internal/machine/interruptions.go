@@ -53,7 +53,7 @@ func (p *peer) addUpTimeInDoubt(now Time, d, limit time.Duration) {
 	switch {
 	case !p.isInDoubt():
 		p.timeInDoubt = max(0, p.timeInDoubt-d/2)
-	case p.isInterrupted:
+	case p.isInterrupted: // the interruption goes on, until a response ends it
 		p.lastInterruptedAt = now
 	case p.timeInDoubt+d < limit:
 		p.timeInDoubt += d

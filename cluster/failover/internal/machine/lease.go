@@ -4,8 +4,8 @@ import (
 	"time"
 )
 
-// Normally the responses to a broker's probes renew its lease (lease_probes.go). If they do not, the broker renews it by
-// reading ZooKeeper (confirm.go).
+// lease says until when this broker is confirmed. Normally the responses to its probes renew the lease (lease_probes.go). If they do
+// not, the broker renews it by reading ZooKeeper (confirm.go). Each way has its own expiry time.
 
 type lease struct {
 	byProbesUntil           Time
@@ -14,7 +14,7 @@ type lease struct {
 
 	// While there may be votes against this broker, it can lose leaderships without being told. When that danger ends, the broker
 	// must compare its leaderships with ZooKeeper once.
-	rolesWereInDanger bool
+	rolesWereInDanger bool // at the last call of trackDangerToRoles
 	mustVerifyRoles   bool // the comparison is outstanding
 	mustVerifySince   Time // only a read that begins at this time or later clears mustVerifyRoles
 

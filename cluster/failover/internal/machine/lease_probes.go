@@ -4,8 +4,6 @@ import (
 	"slices"
 )
 
-// This file renews a broker's lease.
-
 // renewLease updates the lease from the latest responses to this broker's probes.
 //
 // A response confirms this broker if it says that the neighbour does not suspect it. The neighbour votes only after a whole
@@ -39,6 +37,7 @@ func (m *Machine) renewLease(now Time) {
 // expiryTimes says when the latest confirmation of each neighbour expires, in ascending order.
 type expiryTimes []Time
 
+// whenExpired returns the time at which n confirmations have expired.
 func (e expiryTimes) whenExpired(n int) Time { return e[n-1] }
 
 // sortedExpiries returns the expiry times of all neighbours. It uses the memory of the empty slice buf.

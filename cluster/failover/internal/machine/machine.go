@@ -27,7 +27,7 @@ type Machine struct {
 	// only the state machine is allowed to register the broker again.
 	isMember bool
 	state    State
-	rejoin   rejoinProgress
+	rejoin   rejoinProgress // how far a fenced broker has come on its way back to serving
 	lease    lease
 
 	lastTick     Time
@@ -43,7 +43,7 @@ type Machine struct {
 	peers  peers  // adds the results of this broker's probes; empty while fail-over is off
 	ballot ballot // adds the age of each vote
 
-	departedAt  map[int32]Time
+	departedAt  map[int32]Time // when the registrations of other brokers ended
 	links       cluster.Links
 	votesSeenAt Time // the last tick at which there were votes
 }

@@ -10,14 +10,14 @@ import (
 // other times.
 type peer struct {
 	zkmeta.Member
-	*history
+	*history // whether it has ever responded, and the past interruptions of its link
 
 	isNeighbour bool
 	isWatched   bool
 
 	// Evidence against the peer that does not come from this broker's probes.
 	isStalled bool // it has left a fetch or another request without a response, and no probe has worked since
-	isAccused bool
+	isAccused bool // some broker has voted against it
 
 	probing
 }

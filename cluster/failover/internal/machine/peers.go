@@ -25,6 +25,7 @@ type peers struct {
 	responseDelays delays // how late the responses of its neighbours have been
 }
 
+// process identifies the process of a broker by its ZooKeeper session.
 type process struct {
 	broker  int32
 	session session.ID
@@ -76,7 +77,7 @@ func (ps *peers) setRing(now Time, members []zkmeta.Member) {
 	ps.ring = ring
 	ps.byBroker = byBroker
 	ps.histories = histories
-	ps.probed = nil
+	ps.probed = nil // chooseProbed fills it again
 }
 
 // find returns the peer with this registration, or nil.
@@ -109,7 +110,7 @@ func (ps *peers) elapse(now Time, d, late time.Duration) {
 		ps.tickDelays.add(now, late, ps.timeout)
 		ps.responseDelays.add(now, 0, ps.timeout) // adds no delay, but lets old ones expire
 	}
-	doubtAfter := ps.timeout * 3 / 10
+	doubtAfter := ps.timeout * 3 / 10 // after this short silence, a peer is in doubt
 	for _, p := range ps.probed {
 		p.elapse(now, d, doubtAfter)
 	}

@@ -54,9 +54,9 @@ func (m *Machine) Responded(now Time, probe Probe, r Response) {
 	switch {
 	case probe.From != m.self: // the response is about an earlier registration
 	case r&Replaced != 0:
-		m.fence()
+		m.fence() // this broker stops serving until it has registered again
 	case r&Suspected == 0:
-		// The peer confirms that it did not suspect this broker when it got the probe.
+		// The peer confirms that it did not suspect this broker when it got the probe. That renews this broker's lease.
 		p.confirmedAt = probe.Sent
 	}
 	m.advance(now)

@@ -30,7 +30,7 @@ func (m *Machine) RejoinDelay() time.Duration {
 		return 0
 	}
 	membersWithoutRegistration := len(m.membership.Members) - len(m.ballot.active)
-	anotherIsGone := membersWithoutRegistration > 1
+	anotherIsGone := membersWithoutRegistration > 1 // this fenced broker is one of them
 	if len(m.ballot.votes) > 0 || anotherIsGone {
 		// The cluster has another fault, so it may need this broker soon.
 		return returnBackoff.First
@@ -68,7 +68,7 @@ func (m *Machine) noticeRoles(now Time, rolesEpoch int64) {
 	waitsForRoles := m.state == Registered && !m.rejoin.hasRoles
 	if waitsForRoles && rolesEpoch >= m.self.Epoch {
 		m.rejoin.hasRoles = true
-		m.lease.requireRolesCheck(now)
+		m.lease.requireRolesCheck(now) // before the broker serves again, it must compare its leaderships with ZooKeeper
 	}
 }
 

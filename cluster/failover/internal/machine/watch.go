@@ -41,7 +41,7 @@ func (ps *peers) recordOtherEvidence(stalled []int32, hasVotesAgainst func(zkmet
 
 func (ps *peers) chooseWatched(now Time) {
 	for _, p := range ps.ring {
-		probesStillFail := p.isWatched && p.isInDoubt() // or are late
+		probesStillFail := p.isWatched && p.isInDoubt() // or get late responses
 		linkFailedRepeatedly := p.isUnreliable(now)
 		p.isWatched = p.isStalled || probesStillFail || linkFailedRepeatedly
 	}
@@ -72,7 +72,7 @@ func (ps *peers) chooseProbed(now Time, probeAll bool) {
 	for _, p := range ps.ring {
 		shouldProbe := p.isWatched || probeAll || suspectsWatched
 		if shouldProbe != p.isProbed {
-			p.probing = newProbing()
+			p.probing = newProbing() // forgets the results of earlier probes
 			p.isProbed = shouldProbe
 		}
 		if p.isWatched {

@@ -36,7 +36,7 @@ func (m *Machine) Next() Write {
 	}
 	// A broker needs a registration and a member node before it can vote.
 	switch {
-	case m.state == Returning:
+	case m.state == Returning: // its registration has ended, and it is ready for a new one
 		return Register{}
 	case m.state == Starting:
 		return nil
