@@ -5,7 +5,7 @@
 //
 // # Words
 //
-//   - The view is this broker's cache of the cluster's metadata. The store has its logs.
+//   - The view is this broker's cache of the cluster's metadata. The store has the logs on this broker's disks.
 //   - A role with goneErr belongs to a partition that was deleted, or whose log directory has failed.
 //   - A leadership lasts while this broker leads without interruption, and can span several leader epochs. To resign ends it early.
 //   - A watcher, such as a waiting fetch, is notified of a partition's changes.
