@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// The last stable offset cannot pass Producers.firstUnstable, where the oldest unfinished transaction begins. So firstUnstable must
-// be updated when the high watermark moves.
+// The last stable offset cannot pass Producers.firstUnstable, where the oldest unfinished transaction begins. A transaction is
+// unfinished until the high watermark has passed its marker. So firstUnstable must be updated when the high watermark moves.
 //
 // The update needs the log's mutex mu, which an append holds while it waits for the disk. A goroutine that moves the high watermark
 // must not wait that long. So it only sets the flag unstableOutdated, and whoever unlocks mu next makes the update.

@@ -15,8 +15,8 @@ import (
 // The file of the epochs was lost, and only the later epochs could be rebuilt from the local batches. Or a crash has
 // brought back an older start offset.
 func (t *Tier) LacksEpochs() bool {
-	// Read the epochs first. When old records are deleted, the start offset is raised first, and the epochs are shortened
-	// afterwards. An old start offset beside new epochs would look like a gap.
+	// Read the epochs first. When old records are deleted, the start offset is raised first, and the epochs are shortened afterwards.
+	// An old start offset beside new epochs would look like missing epochs.
 	epochs := t.metadata.epochs.all()
 	return t.offsets.hasRemote() && (len(epochs) == 0 || epochs[0].offset > t.offsets.start.Load())
 }
@@ -30,7 +30,7 @@ func (t *Tier) RestoreEpochs(checkpoint []byte) error {
 	if err := t.status.checkOpen(); err != nil {
 		return err
 	}
-	if !t.LacksEpochs() { // there is no gap to fill
+	if !t.LacksEpochs() { // no epoch is missing
 		return nil
 	}
 	return t.prependEpochs(checkpoint, t.metadata.epochs.entries)

@@ -7,8 +7,8 @@ import (
 )
 
 // CompleteEpochs extends the leader epochs of a log without remote records back to its start offset, because remote storage finds
-// records only by their epochs. There is a gap if the first records have a format before Kafka 0.11, or if this replica was
-// filled after compaction had removed the first records.
+// records only by their epochs. The list of epochs has a "gap" at its beginning if the first records have a format before Kafka 0.11,
+// or if this replica was filled after compaction had removed the first records.
 //
 // It reads the missing epochs from the batches, and changes nothing if they do not ascend. Offsets before the first batch with an
 // epoch get epoch 0. An epoch ends where the next one begins, so adding earlier epochs does not move the end of any known epoch.

@@ -53,7 +53,8 @@ func (ld *loader) isUnfinishedBootstrap() bool {
 	return lacksSnapshot && checkpointsAreBelowBase
 }
 
-// writeTierFiles writes the files that a tiered log lacks: its producer snapshots, and the marker file (see tierState).
+// writeTierFiles writes the files that a tiered log lacks: its producer snapshots, and the empty marker file, which tells later loads
+// that the log is tiered (see tierState).
 func (ld *loader) writeTierFiles() error {
 	l := ld.log
 	l.Tier.completeSnapshots()

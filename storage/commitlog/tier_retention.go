@@ -69,7 +69,7 @@ func (t *Tier) prepareDeletion(base int64) error {
 			return err
 		}
 	}
-	if err := t.tierState.createMarkerFile(); err != nil {
+	if err := t.tierState.createMarkerFile(); err != nil { // it says that the log is tiered
 		return err
 	}
 	list := t.segments.list()

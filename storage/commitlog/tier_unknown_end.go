@@ -9,7 +9,7 @@ import "github.com/gracchus-mq/gracchus/protocol/record"
 // The empty file unknownEndFile keeps this state across restarts. The file is durable before the first segment exists, and
 // its removal is durable before the first record is appended.
 
-// EndUnknown reports whether the log has yet to learn the partition's end. Unless IsShort is true, it was created for an existing
+// EndUnknown reports whether the log has yet to learn the partition's end. Unless IsShort is true, the log was created for an existing
 // partition, and has no local records, except for transaction markers.
 func (t *Tier) EndUnknown() bool { return t.tierState.endUnknown.Load() || t.IsShort() }
 

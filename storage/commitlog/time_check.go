@@ -30,7 +30,7 @@ func (c *core) likelyMaxTimestamp(s *segment) (timestampOffset, error) {
 	return s.maxTimestampSoFar()
 }
 
-// The values of segment.timestampProof.
+// The values of segment.timestampProof, which says how far batches have confirmed the segment's greatest timestamp.
 const (
 	unproven = iota
 	provenBySample

@@ -50,9 +50,9 @@ func (t *Transfer) targetBeginsLater(sourceStart, sourceLocalStart int64) bool {
 // lowerToSharedBatch lowers end until the target's last batch below it also exists in the source, and returns the new end. It looks no
 // further back than start.
 //
-// This finds a difference that the leader epochs miss. For example, both logs have offsets 0 to 9 in epoch 1. The source, a
-// follower, is truncated to 5, and then fetches epoch 2 from offset 10 on, because compaction has left a gap on the leader.
-// By their epochs the logs still agree up to 10, but only the target has the offsets 5 to 9.
+// This finds a difference that the leader epochs miss. For example, both logs have offsets 0 to 9 in epoch 1. The source, a follower,
+// is truncated to 5, and then fetches epoch 2 from offset 10 on, because compaction has left a hole on the leader. By their epochs the
+// logs still agree up to 10, but only the target has the offsets 5 to 9.
 func (t *Transfer) lowerToSharedBatch(start, end int64) (int64, error) {
 	for {
 		h, found, err := t.target.segments.lastBatchBelow(end)

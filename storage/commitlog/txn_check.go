@@ -159,6 +159,7 @@ func (rd *Reader) followTxns(list []*segment, from, upTo int64) error {
 // offsetRange is the offsets [from, to).
 type offsetRange struct{ from, to int64 }
 
+// txnWalk is the state of followTxns.
 type txnWalk struct {
 	from, upTo int64
 	check      txnCheck

@@ -15,8 +15,8 @@ import (
 
 // verifier reads the batches of a segment in order, and checks each. Everything that passes old batches on reads through it.
 //
-// The checksum covers a batch from its attributes on. A wrong length or format changes which bytes that are, so it fails too. That
-// leaves two fields:
+// The checksum covers a batch from its attributes on. A wrong length or format changes which bytes are covered, so the checksum fails
+// then too. That leaves two fields:
 //
 //   - The base offset is right if the batch continues the one before it, and the next one continues it. The batches beside a hole
 //     have entries in the offset index.
@@ -189,6 +189,7 @@ func (v *view) listedEpoch(h header) (listed int32, agrees bool) {
 	return listed, h.epoch == listed
 }
 
+// contradict returns the damage of a batch that has the right checksum, but disagrees with another file.
 func (v *view) contradict(h header, format string, args ...any) *damage {
 	return &damage{
 		Kind: contradiction, Segment: v.segment.base, Suffix: logSuffix, From: h.base, To: h.nextOffset(), Reason: fmt.Sprintf(format, args...),

@@ -18,9 +18,9 @@ type view struct {
 	limit   int64 // all offsets are below it: the next segment's base offset, or the log end offset
 	sealed  bool  // another segment follows
 
-	epochList  []epochStart
-	generation uint32 // core.truncating when the view began
-	uncached   bool
+	epochList  []epochStart // the log's leader epochs; nil if the batches are not compared with them
+	generation uint32       // core.truncating when the view began
+	uncached   bool         // openUncachedView has opened the file
 }
 
 // These errors mean that the log has changed before or during a check.
