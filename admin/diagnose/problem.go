@@ -13,6 +13,7 @@
 //   - A fenced topic refuses producers. A promoted topic is a former copy of a mirror that now takes writes.
 //   - Brokers probe each other, and evict one that they cannot reach, so that its partitions get new leaders.
 //   - Damage is a part of a file that a broker cannot read intact. The scrubber searches the logs for it.
+//   - A tiered topic uploads its old segments to a remote store.
 //   - A budget is a broker's limit on memory or on concurrent work.
 //   - A rule for topics sets bounds for the settings of matching topics, or protects them from deletion.
 package diagnose

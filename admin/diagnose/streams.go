@@ -101,6 +101,7 @@ var remedies = map[fault]struct{ condition, do string }{
 	tooLarge: {"the topology is too large", "split the application, or let it read fewer partitions."},
 }
 
+// suspect is a possible cause.
 type suspect struct {
 	fault         fault
 	detail        string
@@ -155,7 +156,8 @@ func (s *Streams) resolve(t topology.Topology) []suspect {
 	return []suspect{found}
 }
 
-// mayRefuseKeptCount reports whether the cause can be a repartition topic that Resolve accepts. The coordinator can be Kafka.
+// mayRefuseKeptCount reports whether the cause can be layout.KeptCount: a repartition topic that exists with another partition count
+// than the topology needs. Resolve accepts such a topic, but the coordinator may be Kafka, which can refuse it.
 func (s *Streams) mayRefuseKeptCount(layout *topology.Layout) bool {
 	hasCertainFault := layout.Problem != nil && layout.Problem.Code != topology.MissingInternalTopics
 	if layout.KeptCount == nil || hasCertainFault {

@@ -71,6 +71,7 @@ func (p *TransactionPartition) HeldBack() int64 {
 // LongTransaction is the age from which an open transaction is a problem.
 const LongTransaction = 30 * time.Second
 
+// mostTransactions is how many transactions get a problem of their own.
 const mostTransactions = 10
 
 // Transactions finds the transactions that hold back read_committed consumers: those that hang, and

@@ -65,7 +65,7 @@ func choose(all []fault.Fault, ids []string) ([]fault.Fault, error) {
 	return chosen, nil
 }
 
-// Wait waits until the faults of List have happened, and returns them. It fails if there are none.
+// Wait waits until the faults with these ids, or all faults, have happened, and returns them. It fails if there are none.
 func Wait(ctx context.Context, client *kgo.Client, ids ...string) (all []fault.Fault, err error) {
 	err = retry(ctx, func() error {
 		all, err = List(ctx, client, ids...)
@@ -86,7 +86,8 @@ func Wait(ctx context.Context, client *kgo.Client, ids ...string) (all []fault.F
 	return all, err
 }
 
-// Clear removes the faults of List, and returns them. The brokers then send the responses that these faults delay.
+// Clear removes the faults with these ids, or all faults, and returns them. The brokers then send the responses that these faults
+// delay.
 func Clear(ctx context.Context, client *kgo.Client, ids ...string) ([]fault.Fault, error) {
 	all, err := List(ctx, client, ids...)
 	if err != nil {
@@ -123,8 +124,8 @@ func alterOn(ctx context.Context, client *kgo.Client, broker int32, change admin
 	return resource.Alter(ctx, client.Broker(int(broker)), change.Set, change.Remove)
 }
 
-// AwaitBrokers returns when each running broker has read the faults, which it does for its report. A crashed broker stays
-// registered for a while. It refuses connections, and reads the faults at its start.
+// AwaitBrokers returns when each running broker has read the faults. It asks each for its report, because that makes a broker read
+// them. It skips a crashed broker that is still registered and refuses connections: that broker reads the faults at its start.
 func AwaitBrokers(ctx context.Context, client *kgo.Client) error {
 	return awaitAll(ctx, client, func(ctx context.Context, broker kmsg.Requestor) (lacks string, err error) {
 		_, err = askBroker(ctx, broker)

@@ -58,6 +58,7 @@ func chooseMember(group string, members []admin.GroupMember, clientID string) (a
 	return admin.GroupMember{}, notFound("group %q has no member with partitions", group)
 }
 
+// leaveEpoch is the epoch of the heartbeat with which a member leaves its group.
 const leaveEpoch = -1
 
 // leave sends the request with which the member itself would leave.

@@ -29,7 +29,7 @@ func notFound(format string, args ...any) error {
 // brokerPatience is how long a broker may take for its report. It is longer than a broker waits for ZooKeeper.
 const brokerPatience = 6 * time.Second
 
-// survey is what the brokers say about faults. A broker that does not respond is only in the first list, because a test may have
+// survey is what the brokers say about faults. A broker that does not respond is only in the field brokers, because a test may have
 // crashed it.
 type survey struct {
 	brokers    []int32 // all that are registered

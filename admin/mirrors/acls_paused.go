@@ -11,7 +11,8 @@ import (
 )
 
 // A switch "pauses" the copy of ACLs: it replaces the mirror's setting by a note. The copy may go on when all topics of the source
-// follow again. Only a command turns it on, because it removes the ACLs that the operator has added here meanwhile.
+// follow again. It never resumes by itself, only by a command, because resuming removes the ACLs that the operator has added here
+// meanwhile.
 
 func pauseACLs(ctx context.Context, client *kgo.Client, mirror string) error {
 	note := admin.Property{Name: mirrorconfig.Note(mirror, mirrorconfig.ACLsNote), Value: mirrorconfig.ACLsPaused}
@@ -20,7 +21,7 @@ func pauseACLs(ctx context.Context, client *kgo.Client, mirror string) error {
 
 // ResumeACLs turns a mirror's paused copy of ACLs on again. The controller refuses that while a topic of the source is promoted.
 func (f *Follow) ResumeACLs(ctx context.Context, mirror string) error {
-	settings := map[string]string{mirrorconfig.ACLs: "true"} // with it, the controller drops the note
+	settings := map[string]string{mirrorconfig.ACLs: "true"} // when it stores this setting, the controller drops the note
 	return Poll(ctx, After(f.Patience), func() error { return Store(ctx, f.Client, mirror, nil, settings) })
 }
 

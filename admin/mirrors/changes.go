@@ -114,6 +114,7 @@ func alterAllOrNone(ctx context.Context, client *kgo.Client, topics []string, ch
 	return alterTopics(ctx, client, topics, changes...)
 }
 
+// toController sends all requests to the controller.
 type toController struct{ client *kgo.Client }
 
 func (c toController) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {

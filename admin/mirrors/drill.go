@@ -14,9 +14,9 @@ import (
 
 // This file begins a drill and describes it. drill_end.go ends it.
 
-// Drill tests a standby cluster. It lets a mirror's topics take writes for a while, then removes these writes and restores
-// the groups' offsets. It works without the source, and changes no setting of the mirror. If it is interrupted, it can
-// be repeated.
+// Drill tests whether this cluster could take over from the source. It lets a mirror's topics take writes for a while, then removes
+// these writes and restores the groups' offsets. It works without the source, and changes no setting of the mirror. If it is
+// interrupted, it can be repeated.
 type Drill struct {
 	Command
 	Topics *mirrorconfig.Pattern // nil selects all topics

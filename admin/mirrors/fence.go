@@ -42,6 +42,7 @@ type fenceKind interface {
 	Removal() string
 }
 
+// notObeyed is the format with which fenceKind.check names a broker.
 const notObeyed = "broker %d of the source does not obey the fence yet"
 
 type preparation struct {

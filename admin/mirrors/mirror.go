@@ -4,13 +4,17 @@
 // Fence, which stops the source's producers, connects to the source. Everything else reaches the source through this cluster's
 // brokers.
 //
-// Package mirror defines the words of mirrors. This package adds:
+// Its words:
 //
+//   - "Here" is the cluster with the copies. A report is what a broker tells about its mirrors, through DescribeConfigs.
+//   - A switch moves the clients from the source to here. It promotes the topics: they stop following, and take writes.
+//   - A drill is a trial of a switch. The topics take writes for a while, and its end discards these records.
 //   - A topic or a group follows while the mirror copies it.
 //   - A fence makes a topic refuse producers, because the other cluster takes over.
-//   - A partition has diverged if it has records that the source lacks.
+//   - A partition has diverged if it has records that the source lacks. Its fork is the first offset at which the logs differ.
 //   - A round is one of the periodic comparisons of this cluster with the source.
 //   - An obstacle is something that a step still waits for. It is lasting if it needs an operator.
+//   - A note is a broker setting in which a mirror keeps state. A queue is a share group.
 //
 // A topic's State (package mirrorconfig) tells its leaders what to do. A partition's State (package mirrorstatus) is what its leader
 // reports.
@@ -34,7 +38,7 @@ type Mirror struct {
 	Groups   []mirrorstatus.Group
 	ACLs     ACLCopy
 
-	EarlierRules bool // see mirrorconfig.RulesNote
+	EarlierRules bool // an earlier release has created the mirror, and its rules still apply; see mirrorconfig.RulesNote
 
 	Compared        bool     // the controller's last comparison has reached the source
 	Errors          []string // why brokers have not compared the clusters, or have not responded

@@ -31,7 +31,7 @@ const (
 // maxSecondsLeft is a year. A lag that would last longer does not count as shrinking.
 const maxSecondsLeft = 365 * 24 * 3600
 
-// Progress returns how far the copy is.
+// Progress sums up the leaders' reports on their lag.
 func (m *Mirror) Progress() Progress {
 	var all []mirrorstatus.Partition
 	for _, t := range m.Topics {

@@ -11,7 +11,8 @@ func (m *Mirror) OwnRetention() bool {
 	return mirrorconfig.SetsRetention(m.Settings, mirrorconfig.ConfigPrefix) && !m.EarlierRules
 }
 
-// RulesRemark says that the mirror keeps the rules of an earlier release, or returns "".
+// RulesRemark warns that the mirror was created by an earlier release, and still behaves as it did then. In particular, it has no own
+// retention. For other mirrors it returns "".
 func (m *Mirror) RulesRemark() string {
 	if !m.EarlierRules {
 		return ""

@@ -24,6 +24,7 @@ import (
 // parallelGroups is how many groups are read at a time.
 const parallelGroups = 32
 
+// noBrokerMessage tells explain.For that a broker has sent no text with its error.
 const noBrokerMessage = ""
 
 // logEnds has the end offsets of the logs after their truncation, by topic and partition.
@@ -51,7 +52,7 @@ func (c *Command) rewindGroups(ctx context.Context, ends logEnds, mode rewindMod
 	}
 	return Poll(ctx, After(c.Patience), func() error {
 		err := c.tryRewindGroups(ctx, ends, mode)
-		c.waitsFor(err)
+		c.waitsFor(err) // tells the user why the command waits
 		return err
 	})
 }

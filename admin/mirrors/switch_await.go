@@ -29,6 +29,7 @@ func (s *Switch) AwaitComplete(ctx context.Context, quietTime, timeout time.Dura
 	return w.latest, err
 }
 
+// completionWait is the state of one call of AwaitComplete, which polls the method attempt.
 type completionWait struct {
 	*Switch
 	quiet       quietTracker // since when each partition has got no record at the source

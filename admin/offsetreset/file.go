@@ -68,6 +68,7 @@ var remark = lazyregexp.New(`^(#|sep=.$|(\[[^\]]*\] )?(WARN|INFO|DEBUG)[ :]|SLF4
 
 func (f *File) at(line int) string { return fmt.Sprintf("%s, line %d", f.Name, line) }
 
+// fields has the texts of one entry, as the file has them.
 type fields struct {
 	group, topic, partition string
 	offset                  *string

@@ -16,13 +16,14 @@ import (
 
 const separators = ",;\t"
 
+// layout says how to read the rows of a file.
 type layout struct {
 	separator                       rune
 	group, topic, partition, offset int // the indexes of the columns; group is -1 without such a column
 	width                           int // the number of columns
 }
 
-// csvReader splits single lines, because the remarks between the rows are not valid CSV.
+// csvReader splits single lines, because the remarks between the rows, such as comments and log messages, are not valid CSV.
 type csvReader struct {
 	buffer *bufio.Reader // shared by the csv.Readers of all lines
 }
@@ -59,7 +60,8 @@ func (f *File) readCSV(content string) error {
 	return nil
 }
 
-// hasNoData reports whether a line is empty or a remark. The name of a group can look like a remark, so a whole row never is one.
+// hasNoData reports whether a line is empty or a remark. The name of a group can look like a remark, so a line with the four cells of a
+// row never counts as one.
 func (r csvReader) hasNoData(line string) bool {
 	if strings.Trim(line, separators+`" `) == "" {
 		return true

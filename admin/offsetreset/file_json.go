@@ -24,7 +24,8 @@ func startsAsJSON(content string) bool {
 	return false
 }
 
-// jsonEntry has the fields of the JSON that count. The field newOffset does not: the file serves to go back.
+// jsonEntry is an entry in the JSON output of an earlier reset. Its field newOffset is ignored, because the file is read to undo that
+// reset.
 type jsonEntry struct {
 	Group     string          `json:"group"`
 	Topic     string          `json:"topic"`

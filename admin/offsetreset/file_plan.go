@@ -43,6 +43,7 @@ func (f *File) Plan(ctx context.Context, client *kgo.Client, g admin.Group, comm
 	if len(failures) > 0 {
 		return FilePlan{}, f.explain(failures[0])
 	}
+	// A queue can delete its offsets only for a whole topic. In the topics in staying it must keep them.
 	var staying map[string]bool
 	if g.IsQueue() {
 		staying = topicsThatKeepOffsets(committed, entries)
