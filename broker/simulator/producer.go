@@ -29,7 +29,7 @@ type Producer struct {
 	sent   []sentBatch
 	acked  int // sent[:acked] are acknowledged
 	last   error
-	failed map[string]int // counts the errors by their text
+	failed map[string]int // counts the errors by their text; last is the latest one
 }
 
 // sentBatch has the records first to first+count−1 of its producer.

@@ -85,8 +85,8 @@ func consumeRecords(c *call, flags []string, custom records.CustomConsumer, prin
 // silenceCheckTimeout limits checkSilence, because the user's own timeout is over.
 const silenceCheckTimeout = 5 * time.Second
 
-// checkSilence returns an error if the partitions of the consumer are unreadable. The reader retries for a while after an error of
-// the cluster, so a timeout alone does not show that the topics have no more records.
+// checkSilence is called when no record has come within --timeout-ms. It returns an error if the consumer's partitions are unreadable.
+// The reader retries for a while after an error of the cluster, so a timeout alone does not show that the topics have no more records.
 func checkSilence(ctx context.Context, c *call, topics []string) error {
 	chosen, err := parseNumbers("partition", c.list("partition"))
 	if err != nil {

@@ -49,7 +49,7 @@ func formatterOf(c *call) (*formatter, error) {
 	return f, nil
 }
 
-// newFormatter takes its properties from p.
+// newFormatter removes the properties that it uses from p, so that the caller can warn of the rest.
 func newFormatter(p format) (f *formatter, err error) {
 	f = &formatter{
 		betweenFields:  p.take("key.separator", "\t"),
@@ -132,8 +132,8 @@ func (f *formatter) appendHeaders(line []byte, r *kgo.Record) (_ []byte, err err
 	return line, nil
 }
 
-// appendContent appends a key or a value. Unlike Kafka, it does not pass the text for null through the deserializer: that would
-// fail, or print a number that is not in the record.
+// appendContent appends a key or a value. Unlike Kafka, it does not pass the text that stands for null through the deserializer: that
+// would fail, or print a number that is not in the record.
 func (f *formatter) appendContent(line, content []byte, deserialize deserializer) ([]byte, error) {
 	if content == nil {
 		return append(line, f.null...), nil

@@ -13,7 +13,7 @@ const (
 	noKRaft   = "Gracchus has no KRaft quorum; use gracchus status as a health check, and gracchus cluster for the controller"
 )
 
-// missingTools are in the image only to refuse.
+// missingTools has advice for each command of Kafka that is not emulated. The image has these commands only to print that advice.
 var missingTools = map[string]string{
 	"connect-distributed":             useKafka,
 	"connect-mirror-maker":            "use gracchus mirror, or " + useKafka,

@@ -13,7 +13,7 @@ var javaTuning = []string{
 }
 
 // perfProperties returns the properties of the client, with Kafka's default for client.id. It warns of the tuning that has no effect,
-// because a user would credit it with the differences between runs.
+// because a user would otherwise take it for the cause of the differences between runs.
 func perfProperties(c *call, clientID string) (map[string]string, error) {
 	properties, err := c.clientProperties()
 	if err != nil {

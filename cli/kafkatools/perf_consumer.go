@@ -35,7 +35,8 @@ func runConsumerPerf(c *call) error {
 	if err != nil {
 		return err
 	}
-	// As in Kafka, only the options choose the group and the start. So a run does not move the offsets of an application whose file it uses.
+	// As in Kafka, only the options choose the group and the start. So a run that borrows the properties file of an application does
+	// not move that application's offsets.
 	delete(properties, "group.id")
 	properties["auto.offset.reset"] = "earliest"
 	if c.has("from-latest") {
@@ -94,7 +95,7 @@ type reads struct {
 	joining time.Duration // the wait for the first assignment of the group
 }
 
-// consumerMeter has the figures of kafka-consumer-perf-test.
+// consumerMeter has the figures of kafka-consumer-perf-test. total counts from the start, and window from the last printed line.
 type consumerMeter struct {
 	interval   time.Duration
 	isDetailed bool // there is a line for each interval, and none for the total

@@ -10,7 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// producerMeter prints the figures of kafka-producer-perf-test.
+// producerMeter prints the figures of kafka-producer-perf-test. total counts from the start, window from the last printed line, and
+// steady from the end of the warm-up.
 type producerMeter struct {
 	call     *call
 	interval time.Duration

@@ -21,7 +21,7 @@ type lineReader struct {
 	null               *string // the text that stands for null, if there is one
 }
 
-// newLineReader takes its properties from f.
+// newLineReader removes the properties that it uses from f, so that the caller can warn of the rest.
 func newLineReader(f format) (*lineReader, error) {
 	r := &lineReader{
 		hasHeaders:    f.takeBool("parse.headers", false),

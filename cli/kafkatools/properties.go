@@ -80,7 +80,7 @@ func (c *call) refuseProperties(all map[string]string, names ...string) error {
 	return nil
 }
 
-// format has the properties of a line format that nobody has taken yet.
+// format has the properties that say how lines are read or printed. take removes each one that is used, so the rest are unknown.
 type format map[string]string
 
 func (f format) take(name, otherwise string) string {

@@ -130,7 +130,7 @@ func settingsOfNextStart(file string) (*config.Settings, error) {
 		file = mountedFile
 	}
 	settings, _, err := config.LoadEnvironment(file, os.Environ(), nil)
-	if controller, ok := errors.AsType[*config.OnlyZooKeeper](err); ok { // its ZooKeeper has the same file as a broker's
+	if controller, ok := errors.AsType[*config.OnlyZooKeeper](err); ok { // the container runs only ZooKeeper, with the same file as an embedded one
 		settings, _, err = config.Load("", []string{"log.dirs=" + controller.Dir})
 	}
 	return settings, err

@@ -1,8 +1,9 @@
 // Package kafkatools emulates Kafka's commands, such as kafka-topics.sh. Health checks, init containers and tutorials call them, so
 // the container image has them as links to this program.
 //
-// A tool reads Kafka's options, and prints what Kafka 4.3 prints. For a change it runs the command of Gracchus if there is one,
-// so that the same checks and warnings apply. docs/reference/kafka-commands.md lists the differences from Kafka.
+// A tool is one of these commands, and a [call] is one run of it. A tool reads Kafka's options, and prints what Kafka 4.3 prints. For a
+// change it runs the command of Gracchus if there is one, so that the same checks and warnings apply. docs/reference/kafka-commands.md
+// lists the differences from Kafka.
 package kafkatools
 
 import (

@@ -47,7 +47,7 @@ func runTopics(c *call) error {
 	return err
 }
 
-// actionOptions has, for each action, those of its options that another action refuses.
+// actionOptions has the options of each action, apart from those that all actions take.
 var actionOptions = map[string][]string{
 	"list":     {"exclude-internal", "topic-id"},
 	"create":   {"partitions", "replication-factor", "replica-assignment", "config", "if-not-exists", "topic-id"},
@@ -56,7 +56,8 @@ var actionOptions = map[string][]string{
 	"alter":    {"partitions", "if-exists"},
 }
 
-// refuseForeignOptions refuses the options of other actions. They show that the action is a mistake, or they seem to spare topics.
+// refuseForeignOptions refuses the options of other actions. Such an option may show that the user meant another action, or may look as
+// if it kept some topics from being changed.
 func refuseForeignOptions(c *call, action string) error {
 	for _, other := range slices.Sorted(maps.Keys(actionOptions)) {
 		for _, option := range actionOptions[other] {

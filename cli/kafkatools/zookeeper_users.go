@@ -25,7 +25,7 @@ type scramPassword struct {
 // newSCRAMPassword checks the parts of a password, so that a command fails before it changes anything. iterations may be "".
 func newSCRAMPassword(user, mechanism, password, iterations string) (scramPassword, error) {
 	m, err := scram.ParseMechanism(mechanism)
-	if err != nil { // it would show the text, which has the password if a bracket is missing
+	if err != nil { // err is dropped: it quotes the mechanism, which includes the password if a bracket is missing
 		return scramPassword{}, errors.New("the mechanism must be SCRAM-SHA-256 or SCRAM-SHA-512")
 	}
 	if password == "" {

@@ -23,7 +23,7 @@ func applyCommand() *cobra.Command {
 	}
 	allowed := cmd.Flags().String("data-loss-for", "", "the `checksum` of the file whose changes may delete records")
 	return jobCommand(cmd, func(ctx context.Context, j job, _ []string) error {
-		if err := j.writeClient(); err != nil {
+		if err := j.writeClient(); err != nil { // the client.properties with which "gracchus apply" connects
 			return err
 		}
 		// Wait until all pods are up to date and ready. kubectl apply starts all Jobs at once, so the Job that restarts the

@@ -1,8 +1,11 @@
 // Package kubernetes has the commands that the pods of the Helm chart run. They are hidden and may change in any release,
-// because only the chart of the same release calls them. ¶ The package uses these words: • A value is one of Helm's values, the
-// settings of the chart. The value "declared" holds a file for "gracchus apply". • A pod is outdated if it was made from an
-// older template of the StatefulSet. Its ordinal is the number at the end of its name. • In maintenance (the value
-// maintenance=true), the pods run without their brokers. • The Job "roll" restarts the brokers one by one after an upgrade.
+// because only the chart of the same release calls them.
+//
+// The package uses these words:
+//   - A value is one of Helm's values, the settings of the chart. The value "declared" holds a file for "gracchus apply".
+//   - A pod is outdated if it was made from an older template of the StatefulSet. Its ordinal is the number at the end of its name.
+//   - In maintenance (the value maintenance=true), the pods run without their brokers.
+//   - The Job "roll" restarts the brokers one by one after an upgrade.
 package kubernetes
 
 import (

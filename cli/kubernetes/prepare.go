@@ -16,8 +16,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// This file has the Kubernetes Job that Helm runs before an upgrade. An error of the Job refuses the upgrade. The Job compares
-// the chart's new values with those of the running brokers.
+// This file has the Kubernetes Job that Helm runs before an upgrade. An error of the Job refuses the upgrade. The Job compares the
+// chart's new values, which are in the metadata of its own pod (j.self), with those of the running brokers.
 
 // instanceLabel has the name of the Helm release.
 const instanceLabel = "app.kubernetes.io/instance"
@@ -48,10 +48,11 @@ func (j job) prepare(ctx context.Context, brokers int) error {
 	} else if err != nil {
 		return err
 	}
+	// Refuse a change that would split the cluster or lose its state, such as other broker ids.
 	if err := checkTopology(set.Metadata, j.self.Metadata); err != nil {
 		return err
 	}
-	if err := j.writeClient(); err != nil {
+	if err := j.writeClient(); err != nil { // the credentials for the gracchus commands of the next steps
 		return err
 	}
 	if err := j.checkSubject(ctx); err != nil {

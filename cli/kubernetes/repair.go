@@ -30,7 +30,7 @@ func repairCommand() *cobra.Command {
 				return err
 			}
 		}
-		_, err := j.follow(ctx, nextRepair)
+		_, err := j.follow(ctx, nextRepair) // takes the steps that nextRepair chooses, until all pods are ready
 		return err
 	})
 }

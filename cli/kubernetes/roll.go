@@ -78,15 +78,15 @@ func (j job) takeStep(ctx context.Context, decide plan, timer startTimer) (set k
 		return set, next, err
 	}
 	next = decide(set, pods, func(pod kubeapi.Pod) health { return askBroker(ctx, pod) })
-	late := timer.overdue(set, pods, time.Now(), j.startTimeout)
+	late := timer.overdue(set, pods, time.Now(), j.startTimeout) // describes a pod that has not started in time, or is ""
 	switch next.action {
 	case wait:
 		if late != "" {
 			next = step{action: giveUp, reason: late}
 		}
-	case evict:
+	case evict: // respects the pod disruption budget
 		err = j.api.Evict(ctx, next.pod)
-	case remove:
+	case remove: // ignores that budget
 		err = j.api.Delete(ctx, next.pod)
 	}
 	return set, next, err

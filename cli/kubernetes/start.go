@@ -27,7 +27,7 @@ func startCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			secrets, err := pod.Write()
+			secrets, err := pod.Write() // writes the settings, and returns the content of the Secrets
 			if err != nil {
 				return err
 			}

@@ -105,7 +105,7 @@ func Run(ctx context.Context, cfg Config) (err error) {
 		return err
 	}
 	defer stopZooKeeper()
-	stopServing, err := serve(ctx, c)
+	stopServing, err := serve(ctx, c) // accepts the requests of other "gracchus local" commands
 	if err != nil {
 		return err
 	}

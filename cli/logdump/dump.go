@@ -1,5 +1,7 @@
-// Package logdump reads and verifies the files of a partition's log for `gracchus log dump`. It only reads, takes
-// no lock, and holds one batch in memory. A broker may change the files meanwhile. The package is not a public API.
+// Package logdump reads and verifies the files of a partition's log for `gracchus log dump`. It only reads, takes no lock, and holds
+// one batch in memory. A broker may change the files meanwhile. A [Dump] examines the files. Its chain follows a log's offsets from
+// batch to batch: chain.next is the offset that is expected next. A gap is a range of offsets that is absent before a segment.
+// Compaction may explain it, or a segment is lost. The package is not a public API.
 package logdump
 
 import (

@@ -13,6 +13,7 @@ func (d *Dump) examineIndex(f *fileReader, name fileName, scope dumpScope) {
 		d.reportUnexamined(0, "the name of an index must be the offset of its segment, with 20 digits")
 		return
 	}
+	// x compares the entries with the batch headers of the segment, which x.cursor reads.
 	x := indexCheck{base: name.base, latestOffset: -1, latestValue: -1}
 	logPath := strings.TrimSuffix(d.path, name.suffix+name.state) + ".log" + name.state
 	log, err := openFileReader(logPath)

@@ -11,10 +11,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// partition examines the files of one log, and looks for segments that are missing. The Dump's chain follows the log's offsets:
-// chain.next is the offset that is expected next, and examineFile advances it through the batches of each segment. A segment that
-// begins after chain.next leaves a gap. Gaps are recorded only while chain.nextIsReliable is set. Damage or a missing segment clears
-// that flag, because the next offset is then unknown.
+// partition examines the files of one log, and looks for segments that are missing. examineFile advances chain.next through the batches
+// of each segment. A segment that begins after chain.next leaves a gap. Gaps are recorded only while chain.nextIsReliable is set.
+// Damage or a missing segment clears that flag, because the next offset is then unknown.
 type partition struct {
 	*Dump
 	dir          string

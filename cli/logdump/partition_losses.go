@@ -8,7 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// This file decides whether segments of a log are lost.
+// This file decides whether segments of a log are lost. p.chain.next is where the examined segments end, and saved has the checkpoints
+// of the log directory.
 //
 // A broker may be changing the directory meanwhile, so each check looks at the disk again before it reports a loss.
 

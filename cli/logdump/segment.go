@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 )
 
-// segment examines a .log file, batch by batch, and reports damage. After damage it searches for the next intact batch, and
-// continues there. The Dump's chain.next is the offset at which the next batch is expected. Each call of reportDamage clears
-// chain.nextIsReliable, because the damaged bytes may have held any number of offsets. The next intact batch sets it again.
+// segment examines a .log file, batch by batch, and reports damage. After damage it searches for the next intact batch, and continues
+// there. Each call of reportDamage clears chain.nextIsReliable, because the damaged bytes may have held any number of offsets. The next
+// intact batch sets it again.
 type segment struct {
 	*Dump
 	reader *fileReader // keeps the first error of the disk in reader.err

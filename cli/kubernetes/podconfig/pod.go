@@ -16,7 +16,7 @@ type Pod struct {
 	Spec    Spec
 	Dirs    Dirs
 	Name    string
-	Ordinal int
+	Ordinal int // the pod's index in its StatefulSet
 	NodeIP  string
 }
 
@@ -43,7 +43,7 @@ func (p Pod) Write() (secrets Secrets, err error) {
 		}
 		server["broker.rack"] = string(rack)
 	}
-	if secrets, err = p.WriteClient(); err != nil {
+	if secrets, err = p.WriteClient(); err != nil { // also writes the stores, which the broker shares with the client
 		return secrets, err
 	}
 	if p.Spec.TLS {
