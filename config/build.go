@@ -121,7 +121,7 @@ func newBroker(v values, given map[string]string, java JVM) *Broker {
 		JVM:                  java,
 	}
 	if rack, isSet := v.lookup("broker.rack"); isSet && rack == "" {
-		b.EmptyRack = true
+		b.EmptyRack = true // as in Kafka, a rack with the name "" differs from no rack
 	}
 	return b
 }

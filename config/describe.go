@@ -10,9 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/ruleconfig"
 )
 
-// This file describes the configuration for DescribeConfigs. The layers of a broker property are layers.broker, layers.cluster
-// and layers.static, strongest first, and then the default in the table. layers.values has the resulting values, and
-// layers.current is the Broker that is built from these values.
+// This file describes the configuration for DescribeConfigs.
 
 // Entry is one property as DescribeConfigs shows it.
 type Entry struct {

@@ -18,7 +18,8 @@ type Synonym struct {
 // first. As in Kafka, the list begins at the strongest value under the property's own name. For example, if the file sets both
 // log.retention.ms and log.retention.hours, the list for log.retention.hours lacks the stronger log.retention.ms.
 func (l *layers) synonymsOf(name string, sensitive bool) []Synonym {
-	// A lowered default must not look like the operator's choice, because growing a cluster keeps such choices.
+	// l.lowered has the defaults that were lowered for a small cluster. They must not look like the operator's choice, which would stay
+	// when the cluster grows.
 	if value := l.static[name]; slices.Contains(l.lowered, name+"="+value) {
 		return []Synonym{{Name: name, Value: value, Source: kmsg.ConfigSourceDefaultConfig}}
 	}

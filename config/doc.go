@@ -15,6 +15,8 @@
 // A queue is a share group. A relay topic forwards its records to other topics. The overrides of a topic are its own values. Most
 // properties of an open listener are frozen: a new value is stored, but the old one stays in effect until the listener is opened again.
 //
-// In the code, given has the properties as the user has written them, and v has the parsed values of all known properties, with
-// their defaults. brokerTable and topicTable describe the known properties.
+// In the code, given has the properties as the user has written them, and v has the parsed values of all known properties, with their
+// defaults. brokerTable and topicTable describe the known properties. java has the options that Kafka's Java process would get, as from
+// KAFKA_OPTS. The type layers holds a broker's layers: static (the file), cluster and broker. Its field effective is their merger, and
+// current is the Broker that is built from that.
 package config

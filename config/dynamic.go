@@ -8,8 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/ruleconfig"
 )
 
-// This file decides which properties can change while the broker runs, as Kafka 3.9 does. The type layers merges server.properties
-// with two dynamic layers: the defaults for all brokers, and the configuration of this broker. l.effective is the result.
+// This file decides which properties can change while the broker runs, as Kafka 3.9 does.
 
 // reason is why a property of a dynamic configuration does not take effect. For a refusal, its text is the
 // beginning of Kafka's error message. The names of the properties follow that text.

@@ -9,8 +9,6 @@ import (
 
 // This file checks a change of a running broker's configuration against the state before it, with Kafka's rules and error texts.
 // For example, a number of threads may change only in small steps.
-//
-// before and after are whole states of the configuration. Their field current is the resulting Broker.
 
 // checkTransition refuses the changes that Kafka does not make while it runs.
 // changed has the changed properties with their new values.

@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// This file parses and checks the properties about listeners.
+// This file parses and checks the properties about listeners. withKafkasWords adds to an error the text with which Kafka refuses the
+// same value.
 
 // listenerPattern matches name://host:port, and captures these three parts. The host may be empty, or in brackets for IPv6.
 var listenerPattern = regexp.MustCompile(`^(.*)://\[?([0-9a-zA-Z\-%._:]*)\]?:(-?[0-9]+)$`)

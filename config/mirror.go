@@ -29,7 +29,8 @@ var mirrorProperties = []property{
 			"they delete records by their own retention, and not when the source does."},
 }
 
-// mirrorNotes describes the settings gracchus.note.mirror.<mirror>.<key>, by their keys.
+// mirrorNotes describes the settings gracchus.note.mirror.<mirror>.<key>, by their keys. Such a note records a fact about a mirror,
+// beside its definition.
 var mirrorNotes = []property{
 	{name: mirrorconfig.RulesNote, kind: kindString, own: true,
 		doc: "With earlier, " + mirrorconfig.EarlierRulesText + ". An upgrade sets it for the mirrors that had these rules."},
@@ -57,7 +58,7 @@ func mirrorProperty(name string) *property {
 	for _, p := range mirrorProperties {
 		// ConfigPrefix stands for many keys: it is followed by the name of a topic setting.
 		if key == p.name || (p.name == mirrorconfig.ConfigPrefix && strings.HasPrefix(key, p.name)) {
-			p.own = true
+			p.own = true // Kafka does not have it
 			return &p
 		}
 	}

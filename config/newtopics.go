@@ -88,8 +88,8 @@ func parseTopicConfigs(items []string) (map[string]string, error) {
 	return configs, nil
 }
 
-// rejoinRoutes repairs the routes that were split at a colon. For example, gracchus.relay.route.out=region:eu arrives as two items.
-// Each item without "=" that follows a route is a part of it.
+// rejoinRoutes repairs the routes of a relay topic that were split at a colon. For example, gracchus.relay.route.out=region:eu arrives
+// as two items. Each item without "=" that follows a route is a part of it.
 func rejoinRoutes(items []string) (joined []string) {
 	isRoute := func(item string) bool {
 		return strings.HasPrefix(item, relayconfig.RoutePrefix) && strings.Contains(item, "=")

@@ -16,7 +16,7 @@ func Parse(given map[string]string) (*Settings, Report, error) {
 // parse adds defaults to the properties, checks each property by itself, builds the broker's settings, and then checks those as
 // a whole. The function java returns the options that were meant for Kafka's JVM. For brokers, see assumeSmallCluster.
 func parse(given map[string]string, brokers int, java func() (JVM, error)) (*Settings, Report, error) {
-	resolved, warnings, err := resolve(given)
+	resolved, warnings, err := resolve(given) // replaces references such as ${file:PATH:KEY}
 	if err != nil {
 		return nil, Report{}, err
 	}
@@ -109,9 +109,8 @@ func checkOne(name, value string) error {
 // hidden replaces a value that is, or may be, a secret, because errors end up in logs.
 const hidden = "[hidden]"
 
-// newSettings builds the settings from the static properties, each of which checkEach has accepted. The two dynamic layers, for
-// the cluster and for this broker, begin empty, so l.effective, the merger of all layers, equals static. l.values is its parsed
-// form, and l.current is the Broker that is built from it.
+// newSettings builds the settings from the static properties, each of which checkEach has accepted. The two dynamic layers begin empty.
+// lowered has the defaults that were lowered for a small cluster.
 func newSettings(static map[string]string, lowered []string, java func() (JVM, error)) (*Settings, error) {
 	l := &layers{static: static, lowered: lowered, effective: static, cluster: map[string]string{}, broker: map[string]string{}}
 	var err error

@@ -6,7 +6,8 @@ import (
 	"github.com/gracchus-mq/gracchus/config/internal/passwords"
 )
 
-// Passwords in the dynamic configuration of a broker are encrypted in ZooKeeper. Settings keeps them decrypted.
+// Passwords in the dynamic configuration of a broker are encrypted in ZooKeeper. Settings keeps them decrypted. An encoder encrypts and
+// decrypts with one secret. While the operator changes the secret, s.oldEncoder has the previous one.
 
 // setEncoders sets the encoders of passwords from the properties in the broker's configuration file.
 func (s *Settings) setEncoders(v values) (err error) {

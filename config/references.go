@@ -9,8 +9,9 @@ import (
 	"strings"
 )
 
-// config.providers lists the names of the providers of references (providers.go), and config.providers.<name>.class has the
-// class of each. Without config.providers such a text has no special meaning.
+// A value can refer to one that is kept elsewhere, as in ${provider:key}. config.providers lists the names of the providers
+// (providers.go), and config.providers.<name>.class has the class of each. Without config.providers, a reference has no special
+// meaning.
 
 const providersProperty = "config.providers"
 

@@ -60,7 +60,7 @@ func checkRelay(own map[string]string, v values) error {
 	if err != nil {
 		return &InvalidTopicConfig{Message: "Invalid relay settings: " + err.Error()}
 	}
-	if settings == nil {
+	if settings == nil { // not a relay topic
 		return nil
 	}
 	if v.bool(groupconfig.TopicEnable) { // this setting makes a topic a dead letter topic of share groups

@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// This file parses the properties of the two plugins of tiered storage, rsm and rlmm (remote.go). The name of such a property
-// is a configurable prefix and a key, such as "rsm.config." and "chunk.size".
+// This file parses the properties of Kafka's two plugins for tiered storage, which this broker has built in: the remote storage manager
+// ("rsm") and the remote log metadata manager ("rlmm"). The name of such a property is a configurable prefix and a key, such as
+// "rsm.config." and "chunk.size".
 
 // plugin describes the properties of one of the two plugins.
 type plugin struct {

@@ -9,7 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
 )
 
-// This file finds mistakes in the properties of the two plugins for tiered storage.
+// This file finds mistakes in the properties of Kafka's two plugins for tiered storage. Such a name is a configurable prefix and a key,
+// as in "rsm.config." and "chunk.size".
 
 // reportPlugin adds a plugin's property to r, the report for the log, if it is ignored or unknown.
 func (b *Broker) reportPlugin(r *Report, name string, v values) (isForPlugin bool) {

@@ -6,7 +6,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
-// This file replaces one of the dynamic layers. A stored layers value never changes, so it works on a copy.
+// This file replaces one of the dynamic layers. A stored layers value never changes, so the change is made in a copy.
 
 // SetClusterDefaults replaces the cluster-wide dynamic layer (/config/brokers/<default>).
 //

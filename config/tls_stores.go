@@ -4,7 +4,8 @@ import (
 	"strings"
 )
 
-// This file reads the properties of key stores and trust stores. nameInErrors adds a listener's prefix to a property, if it was set so.
+// This file reads the properties of key stores and trust stores. nameInErrors returns a property's name as the operator wrote it,
+// perhaps with a listener's prefix.
 
 // Store names a key store or a trust store. It is a file, or PEM text in the settings. The zero
 // value means that there is none.
