@@ -17,7 +17,7 @@ import (
 // znode.
 type znodeRequests struct {
 	targets       map[protocol.TopicPartition][]int32 // the content of the znode
-	queue         []Reassignment // requests that were read, but not started yet, in order
+	queue         []Reassignment                      // requests that were read, but not started yet, in order
 	needsWrite    bool
 	lastWriteZxid int64     // identifies this controller's last write of the znode, which it need not read again
 	pausedUntil   time.Time // the next write waits until then
