@@ -11,8 +11,8 @@ func (m *Mirror) OwnRetention() bool {
 	return mirrorconfig.SetsRetention(m.Settings, mirrorconfig.ConfigPrefix) && !m.EarlierRules
 }
 
-// RulesRemark warns that the mirror was created by an earlier release, and still behaves as it did then. In particular, it has no own
-// retention. For other mirrors it returns "".
+// RulesRemark warns that the mirror was created by an earlier release, and still behaves as it did then. For example, its own retention
+// has no effect until a switch. For other mirrors it returns "".
 func (m *Mirror) RulesRemark() string {
 	if !m.EarlierRules {
 		return ""

@@ -1,4 +1,4 @@
-// Package peek lists the jobs of a queue: its unfinished records. Package share defines the words of queues. Listing a job does
+// Package peek lists the jobs of a queue: the unfinished records of a share group. Its members are called workers. Listing a job does
 // not count as a delivery. The package is a Kafka client. Its API is not stable.
 //
 // The leaders report offsets and states. The keys come from ordinary fetches, so only a user who may read the topic sees them.
@@ -74,6 +74,7 @@ type Result struct {
 	UnknownFacts []diagnose.UnknownFact
 }
 
+// lister is the state of one call of List. Its methods fill the embedded Result.
 type lister struct {
 	Result
 	client    *kgo.Client
@@ -121,7 +122,7 @@ func List(ctx context.Context, client *kgo.Client, g admin.Group, queue *diagnos
 // may be missing.
 func (l *lister) partition(ctx context.Context, p diagnose.QueuePartition) (next int64, err error) {
 	q := sharestatus.JobsQuery{Topic: p.Topic, Partition: p.Partition, From: l.query.From, States: l.query.States}
-	q.Keys = l.ordered
+	q.Keys = l.ordered // also ask for the worst keys
 	q.Limit = l.firstPageSize()
 	for {
 		found, err := admin.AskJobs(ctx, l.client, p.Leader, l.group.Name, &q)

@@ -38,6 +38,7 @@ func (p *Plan) Execute(ctx context.Context, client *kgo.Client, report newtopic.
 	return settings.AlterAndAwait(ctx, p.Change.Set, p.Change.Remove)
 }
 
+// makeLetterTopic creates the dead letter topic, or turns on the setting that lets an existing topic take letters.
 func (p *Plan) makeLetterTopic(ctx context.Context, client *kgo.Client, report newtopic.Report) error {
 	name := p.wish.LetterTopic
 	enable := p.EnablesLetterTopic // the topic exists, and does not take letters yet

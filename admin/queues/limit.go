@@ -13,7 +13,7 @@ import (
 // needs one delivery more than there are waits. For example, the waits 1s,10s need three deliveries. Therefore, when the waits of
 // a queue change, its limit is raised to that number, unless the user has chosen a limit.
 type Limit struct {
-	Waits      int
+	Waits      int   // the number of waits
 	Deliveries int   // the delivery limit; 0 if it is not known
 	RaisedFrom int   // the previous limit if it is raised, or else 0
 	Refusal    error // says why the brokers do not accept the limit that the waits need

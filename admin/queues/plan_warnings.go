@@ -10,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
+// addFinalWarnings adds the warnings about the complete change: p.wish, and the settings that follow from it.
 func (p *planner) addFinalWarnings(ctx context.Context) {
 	q := p.queue()
 	setsPriority := admin.HasProperty(p.Change.Set, groupconfig.TopicPriority)

@@ -52,7 +52,7 @@ func PlanChange(ctx context.Context, client *kgo.Client, w Wish) (*Plan, error) 
 func lookUp(ctx context.Context, client *kgo.Client, name string) admin.Group {
 	ctx, cancel := admin.WarningContext(ctx)
 	defer cancel()
-	g, _ := admin.GroupState(ctx, client, name)
+	g, _ := admin.GroupState(ctx, client, name) // g.Err has the error
 	return g
 }
 
@@ -125,6 +125,7 @@ func (p *planner) prober() Prober {
 	return Prober{Group: p.groupSettings, Present: p.present, Set: p.Change.Set, Remove: p.Change.Remove}
 }
 
+// queue returns the queue as it will be after the change.
 func (p *planner) queue() Queue {
 	return Queue{
 		Name:        p.wish.Name,

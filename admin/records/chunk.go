@@ -75,6 +75,7 @@ func (c *Chunk) Walk(from, to int64, visit func(*Record) bool) (next int64, err 
 	return w.next, nil
 }
 
+// walk is the state of one call of [Chunk.Walk].
 type walk struct {
 	chunk    *Chunk
 	visit    func(*Record) bool

@@ -39,7 +39,7 @@ func wholeBatches(data []byte) (whole []byte, next int64, err error) {
 // [from, end). end may be [Follow], which means no end. If a batch cannot be read, the records before it are still delivered.
 // The error is a *deliveryError if deliver has failed, and a *dataError for an unreadable batch.
 func (r *Reader) decode(ctx context.Context, c Chunk, from, end int64, deliver func([]*kgo.Record) error) error {
-	c.strict = true
+	c.strict = true // verify the checksums, and fail at a batch that cannot be read
 	c.skipAborted = true
 	c.maxBatchBytes = r.MaxBatchBytes
 	c.maxMessageBytes = r.maxMessageBytes[c.Topic]

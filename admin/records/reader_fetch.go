@@ -165,6 +165,7 @@ func (r *Reader) forwardResponse(
 			fetchOffset := s.Next
 			if err := r.forwardBatches(ctx, s, p, chunks); err != nil {
 				if firstErr == nil {
+					// The error becomes a *RemoteError if tiered storage is its cause.
 					firstErr = blameStore(ctx, r.Client, leader, s, err)
 				}
 				continue

@@ -29,7 +29,7 @@ type shareMember struct {
 	topics    []string
 
 	// Only the goroutine that sends the heartbeats uses these.
-	epoch       int32
+	epoch       int32       // the member epoch; 0 makes the next heartbeat a join
 	coordinator *kgo.Broker // nil after an error
 
 	mu         sync.Mutex

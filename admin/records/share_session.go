@@ -20,7 +20,7 @@ type shareSession struct {
 	group, member string
 	epoch         int32            // of the next request; 0 opens a session
 	partitions    []sharePartition // the partitions that the broker has in the session
-	canRenew      bool             // the broker supports ackRenew
+	canRenew      bool             // the broker can renew the locks of records
 	lockDuration  time.Duration    // how long the worker may hold a record
 }
 

@@ -18,8 +18,8 @@ import (
 // Topic reads a topic at any offset. A Topic is not safe for concurrent use.
 type Topic struct {
 	Name string
-	// CopyBeforeDecoding must be set if that callback may block. Walk then decodes a private copy of each decompressed batch, so
-	// that it does not hold memory which the whole process shares.
+	// CopyBeforeDecoding must be set if the callback of [Chunk.Walk] may block. Walk then decodes a private copy of each decompressed
+	// batch, so that it does not hold memory which the whole process shares.
 	CopyBeforeDecoding bool
 	client             *kgo.Client
 	id                 [16]byte

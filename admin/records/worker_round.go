@@ -12,8 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// round fetches once from each leader. A leader with a temporary error does not keep the worker from the others.
-// The result is an error that ends the worker, or else the first error that concerns only some partitions.
+// round fetches once from each leader of the assigned partitions, and handles the records. A leader with a temporary error does not
+// keep the worker from the others. The result is an error that ends the worker, or else the first error that concerns only some
+// partitions.
 func (w *Worker) round(ctx context.Context, assigned []sharePartition, reassignedAt time.Time) error {
 	var partialErr error
 	leadersOutdated := reassignedAt.After(w.leadersFoundAt) || time.Since(w.leadersFoundAt) > leaderLookupInterval

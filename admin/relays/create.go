@@ -104,6 +104,7 @@ func errExists(format string, args ...any) error {
 // targets. It fails if that topic differs from the requested one, t.
 func (t *Topic) modelFromExisting(ctx context.Context, client *kgo.Client, presence Presence) (model targettopic.Topic, err error) {
 	const differs = "relay topic %s exists already, but "
+	// Read the partitions and replicas of the existing topic.
 	size, err := newtopic.DefaultSize.Like(ctx, client, t.Name)
 	if err != nil {
 		return model, err

@@ -83,7 +83,7 @@ func (c *RouteChange) planTargets(
 	ctx context.Context, client *kgo.Client, targets []string, size newtopic.Size, present admin.ConfigValues,
 ) error {
 	relay := c.change.Resource
-	relaySize, err := newtopic.DefaultSize.Like(ctx, client, relay.Name)
+	relaySize, err := newtopic.DefaultSize.Like(ctx, client, relay.Name) // the relay topic's partitions and replicas
 	if err != nil {
 		return err
 	}

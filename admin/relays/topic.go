@@ -1,8 +1,9 @@
 // Package relays has the rules of relay topics, and the steps that create one and change its routes. The commands, gracchus apply
 // and the console share this code. It reaches the cluster as a Kafka client.
 //
-// Package relay defines the words of relay topics. The named topics of a relay topic are those to which it forwards records: the
-// targets of its routes, and its alternate, failed and check topics.
+// A relay topic forwards its records to its named topics. A route selects the records for one target by a condition. The alternate
+// topic gets the records without a route, and the failed topic those that cannot be forwarded. A half message is held back until its
+// producer commits it; if that is late, the broker asks in the check topic.
 package relays
 
 import (

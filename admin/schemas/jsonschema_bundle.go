@@ -47,7 +47,7 @@ type bundler struct {
 	queue           []func()           // each function copies one target, and may queue more
 
 	// A schema may be hostile, so the work has two budgets.
-	instructionsLeft int
+	instructionsLeft int // for compiled regular expressions
 	schemasLeft      int // each copy costs 1, and long lists and paths cost extra; below 0, the whole schema is too large
 }
 
