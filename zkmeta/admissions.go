@@ -12,12 +12,14 @@ import (
 const AdmissionsPath = "/gracchus_admissions"
 
 // Admissions has the last registration of each broker, also of those that are gone. A controller stores it before it sends the broker
-// any role. So a later controller knows whether a broker has been back since its Departure.
+// any role. So a later controller knows whether a broker has been back since it left, and thus whether its replicas may have newer
+// records.
 type Admissions struct {
 	ControllerEpoch int32 // of the controller that wrote the znode
-	// Since is the controller epoch from which all controllers have kept the znode. Those of Kafka and of earlier releases do not.
+	// Since is the controller epoch from which on every controller has updated the znode. Kafka's controllers, and those of earlier
+	// releases, do not update it.
 	Since        int32
-	BrokerEpochs map[int32]int64
+	BrokerEpochs map[int32]int64 // by broker id; a broker epoch identifies one registration
 }
 
 // Last identifies a broker's last registration. For a broker that has had none since a.Since, it is a negative number.

@@ -101,7 +101,7 @@ func (s *Configs) Prune(ctx context.Context, entity ConfigEntity) error {
 		if !exists {
 			continue
 		}
-		if values, err := decodeConfig(r.Data); err != nil || len(values) > 0 {
+		if values, err := decodeConfig(r.Data); err != nil || len(values) > 0 { // the node has a configuration, or data that may be one
 			return nil
 		}
 		_, err = s.doOne(ctx, session.Delete(path, r.Stat.Version))

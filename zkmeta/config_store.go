@@ -14,7 +14,7 @@ import (
 // Each such entity has its configuration in one node of ZooKeeper.
 type Configs struct {
 	tree
-	offline bool
+	offline bool // write even without a controller; see Offline
 }
 
 // Offline returns Configs that also write while the cluster has no controller. Commands use them
@@ -232,7 +232,7 @@ func (s *Configs) write(ctx context.Context, entity ConfigEntity, data []byte, v
 		if len(r.Multi) != 2 { // the request itself has failed, so there are no results of Check and Set
 			return err
 		}
-		if check := r.Multi[0].Err; errors.Is(check, session.ErrNoNode) || errors.Is(check, session.ErrBadVersion) {
+		if check := r.Multi[0].Err; errors.Is(check, session.ErrNoNode) || errors.Is(check, session.ErrBadVersion) { // the controller has changed
 			continue
 		}
 		return r.Multi[1].Err

@@ -2,7 +2,8 @@ package zkmeta
 
 import "encoding/json"
 
-// Departure says that a replica has no record of LeaderEpoch or a later epoch, because its broker had left by then.
+// Departure says that a replica has no record of LeaderEpoch or a later epoch, because its broker had left by then. A partition's state
+// znode stores these, so that an election knows which records an absent replica cannot have.
 type Departure struct {
 	Broker      int32
 	LeaderEpoch int32
@@ -10,7 +11,8 @@ type Departure struct {
 	BrokerEpoch int64
 }
 
-// numbersPerDeparture is the number of a Departure's fields. A state has them in one flat list, which is quick to read.
+// numbersPerDeparture is the number of a Departure's fields. The znode has the fields of all departures in one flat list, which is
+// quick to read.
 const numbersPerDeparture = 3
 
 func flattenDepartures(all []Departure) (numbers []int64) {

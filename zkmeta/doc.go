@@ -17,5 +17,13 @@
 // ([]byte{}), and so do Kafka's readers. This package keeps them apart, too.
 //
 // A node is a znode. A multi is a transaction of several operations, and a zxid is the number of a transaction. A nil watch sets
-// none. Package failover defines the words of fail-over, and package security/acl those of ACLs.
+// none. An entity is something with a configuration below /config, such as a topic or a user. A notification is a sequential node
+// that announces a change. A pattern says which resources an ACL is about: a type, and a literal name or a prefix.
+//
+// Fail-over (package failover) removes an unreachable broker before its session expires. A member is a registration of a broker
+// that takes part. A member votes against a suspect that it cannot reach, and an eviction deletes the suspect's registration.
+//
+// Two helpers appear in most files. A tree, which each part of the Client embeds, sends operations to ZooKeeper: doOne sends one,
+// and getOrWatch reads a node that may be missing. A reader holds a JSON object and keeps the first error, which decode returns
+// at the end. The function field reads a required key from it, fieldOr an optional one, and r.version(a, b) accepts versions a to b.
 package zkmeta

@@ -106,7 +106,7 @@ func (s *Election) prepareClaim(ctx context.Context, id session.ID) (state elect
 	controller := results[0]
 	stored := results[1]
 	switch {
-	case errors.Is(controller.Err, session.ErrNoNode):
+	case errors.Is(controller.Err, session.ErrNoNode): // there is no controller
 	case controller.Err != nil:
 		return electionState{}, controller.Err
 	case session.ID(controller.Stat.EphemeralOwner) != id:

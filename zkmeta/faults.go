@@ -10,7 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// FaultsPath has the faults that tests have ordered. Only brokers that allow faults use it, and backups leave it out.
+// FaultsPath has the faults that tests have ordered: failures that brokers simulate on purpose. Only brokers that allow faults use it,
+// and backups leave it out.
 const FaultsPath = "/gracchus_faults"
 
 // FaultList is the content of FaultsPath.
@@ -29,8 +30,8 @@ type faultListJSON struct {
 // Faults reads and writes the list of faults.
 type Faults struct{ tree }
 
-// Read returns the list with all that any broker has written before. A list that is missing or unreadable is empty, so that
-// the next write replaces it. The watch w, which may be nil, fires at the next change.
+// Read returns the list, including every earlier write of any broker. A list that is missing or unreadable is empty, so that the next
+// write replaces it. The watch w, which may be nil, fires at the next change.
 func (z *Faults) Read(ctx context.Context, w *session.Watch) (FaultList, error) {
 	if _, err := z.doOne(ctx, session.Sync("/")); err != nil {
 		return FaultList{}, fmt.Errorf("read %s: %w", FaultsPath, err)
@@ -47,8 +48,8 @@ func (z *Faults) Read(ctx context.Context, w *session.Watch) (FaultList, error) 
 	return list, nil
 }
 
-// Update reads the list, calls change, and writes the list if that has changed it. It begins again if another writer was faster.
-// It returns the resulting faults. After an error, the write may or may not have happened.
+// Update reads the list, calls change, and writes the list if change has modified it. It begins again if another writer was faster. It
+// returns the resulting faults. After an error, the write may or may not have happened.
 func (z *Faults) Update(ctx context.Context, w *session.Watch, change func(*FaultList) (changed bool)) ([]fault.Fault, error) {
 	for {
 		list, err := z.Read(ctx, w)

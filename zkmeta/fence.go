@@ -24,7 +24,7 @@ type Claim struct {
 type Fenced struct {
 	tree
 	claim  Claim
-	maxOps int
+	maxOps int    // the most operations in one multi; maxFencedOps, except in tests
 	topics Topics // reads the current state after a write has met a conflict
 }
 

@@ -8,7 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// GenerationsPath has a child for each broker, with the generations of its log directories; see storage.Generations.
+// GenerationsPath has a child for each broker, with the generations of its log directories. A generation is a number that rises while
+// the broker uses a directory. If a directory has a lower one than ZooKeeper at a start, it was set back to an older state.
 const GenerationsPath = "/gracchus_generations"
 
 func generationsPath(broker int32) string { return fmt.Sprint(GenerationsPath, "/", broker) }

@@ -33,9 +33,9 @@ type ListenerConfig struct {
 type Listener struct {
 	cfg     ListenerConfig
 	changes *Changes
-	pending []Notification
-	reload  bool        // Load must be called instead of Apply
-	again   atomic.Bool // Apply must be called even if nothing is pending
+	pending []Notification // read, but not applied yet
+	reload  bool           // Load must be called instead of Apply
+	again   atomic.Bool    // Apply must be called even if nothing is pending
 	watch   *session.Watch
 	wake    chan struct{}
 	running async.Group

@@ -11,7 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// LossesPath has the reports about lost records, in up to LossPages children. Kafka does not use it.
+// LossesPath has the reports about lost records, which the operator can list. They are spread over up to LossPages children, the
+// "pages". Kafka does not use it.
 const LossesPath = "/gracchus_losses"
 
 // LossPages is the number of pages. It is part of the stored format, because a hash chooses the page of a report.

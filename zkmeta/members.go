@@ -14,7 +14,8 @@ import (
 // deletes the suspect's registration. It also raises the version of its member node from 0 to 1, which marks the member as
 // evicted.
 //
-// A write that relies on a Membership is one multi, which fails if that snapshot is outdated in a way that matters.
+// A Membership is a snapshot of these nodes. A write that relies on it is one multi, which fails if the snapshot is outdated in a way
+// that matters.
 
 // ErrMembershipChanged means that a write found other nodes than it expected. The caller reads them again.
 var ErrMembershipChanged = errors.New("zkmeta: the members or their votes have changed")
@@ -128,7 +129,7 @@ func (s *Members) Evict(ctx context.Context, m *Membership, e Eviction) error {
 		ops = append(ops, session.Check(member.path(), 0)) // version 0: the member is still there, and not evicted
 	}
 	ops = append(ops,
-		session.Set(e.Member.path(), nil, 0),
+		session.Set(e.Member.path(), nil, 0),       // raises the node's version, which marks the member as evicted
 		session.Set(FailoverPath, data, m.version), // fails if another eviction came first
 		session.Delete(BrokerIDPath(e.Member.Broker), session.AnyVersion))
 	if m.Controller == e.Member.Broker {

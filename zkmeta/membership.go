@@ -95,8 +95,8 @@ type Membership struct {
 	Votes      []Vote
 	Evictions  []Eviction // the latest ones, oldest first
 
-	version                int32
-	controllerEpochVersion int32
+	version                int32 // the version of the znode FailoverPath
+	controllerEpochVersion int32 // the version of the znode ControllerEpochPath
 }
 
 // Registration returns the registration with this broker id and epoch.

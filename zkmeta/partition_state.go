@@ -33,15 +33,16 @@ type PartitionState struct {
 	EarlierUnclean int32
 	// ELR lists the eligible leader replicas (KIP-966): they are outside of the ISR, but have all committed records.
 	ELR []int32
-	// Departures lists replicas whose brokers have left.
+	// Departures lists replicas whose brokers have left, each with the first leader epoch of which it has no records.
 	Departures []Departure
-	// Recovery is set while Recovering, if something bounds the offsets that the unclean election has given up. It is immutable.
+	// Recovery may be set while Recovering. It tells the new leader how far the records that it lacks can reach. It is immutable.
 	Recovery *Recovery
 }
 
 // Recovery is what the controller knew about the other replicas at an unclean election.
 type Recovery struct {
-	// Limit bounds the committed offsets: they are below it, or below the end or the offset limit of the leader's own log.
+	// Limit bounds the committed offsets: they are below it, or below the end or the offset limit of the leader's own log. A log stores
+	// its offset limit ahead of its end, to bound what a power failure can lose.
 	Limit int64 `json:"limit"`
 	// Committed is the highest high watermark that a replica knew.
 	Committed int64 `json:"committed"`

@@ -129,7 +129,7 @@ func (f *Fenced) writeStates(ctx context.Context, parents [][]session.Op, entrie
 	if err != nil {
 		return nil, err
 	}
-	written = written[len(written)-len(ops):]
+	written = written[len(written)-len(ops):] // keep only the results of the states
 	var rejected []*PartitionEntry
 	for i, r := range written {
 		result := sent[i]

@@ -16,7 +16,7 @@ type Tokens struct{ tree }
 type StoredToken struct {
 	DelegationToken
 	Changed int64 // the zxid of its last change; a later change has a higher one
-	version int32
+	version int32 // of the znode
 	// Err is session.ErrNoNode if there is no such token, or a *MalformedError.
 	Err error
 }

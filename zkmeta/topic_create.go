@@ -68,7 +68,7 @@ func (s *Topics) createIfAbsent(ctx context.Context, name string, id protocol.To
 // The multi has three parts: a check that the controller has not changed, the write of the configuration, and the creation of the
 // topic's node. If a part fails for a reason that can be mended, create mends it and sends the multi again.
 func (s *Topics) create(ctx context.Context, name string, data, config []byte) error {
-	done := s.journals.topics.creating(name)
+	done := s.journals.topics.creating(name) // tells a TopicList which topic is new, so that it need not list them all
 	defer done()
 	path := TopicConfig(name).Path()
 	configure := session.Create(path, config, session.Persistent)

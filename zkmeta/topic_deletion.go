@@ -12,7 +12,8 @@ import (
 )
 
 // A topic is deleted in two steps. Any broker creates a request, a znode below /admin/delete_topics. The controller then has the
-// replicas deleted, and removes the topic's znodes and the request.
+// replicas deleted, and removes the topic's znodes and the request. The journals name the topics and requests that this process has
+// just created or deleted. When a list of these changes, a reader checks those names first, and often need not read the whole list.
 
 // RequestDeletion asks the controller to delete a topic. A second request is not an
 // error. The error wraps kerr.UnknownTopicOrPartition if the topic does not exist.
@@ -44,7 +45,8 @@ func (s *Topics) DeletionRequested(ctx context.Context, topic string) (bool, err
 	return true, nil
 }
 
-// DeletionWasChecked reports whether the request to delete a topic comes from RequestDeletion.
+// DeletionWasChecked reports whether a broker has checked the rules for topics before it requested the deletion with RequestDeletion.
+// Kafka and old tools do not.
 func (s *Topics) DeletionWasChecked(ctx context.Context, topic string) (bool, error) {
 	r, _, err := s.getOrWatch(ctx, DeleteTopicPath(topic), nil)
 	if err != nil {
@@ -83,8 +85,7 @@ func (f *Fenced) DropDeletionRequests(ctx context.Context, topics []string) erro
 // the request and continues. A second call is not an error.
 func (f *Fenced) FinishTopicDeletion(ctx context.Context, topic string) error {
 	err := f.deleteTree(ctx, TopicPath(topic))
-	// The journal names the topics that this process has just created or deleted. When the list of topics changes, a reader checks
-	// these first, and often need not list all topics. Even a failed call may have deleted the topic, so add it in any case.
+	// Even a failed call may have deleted the topic, so add it to the journal in any case.
 	f.topics.journals.topics.wrote(topic)
 	if err == nil {
 		err = f.deleteAll(ctx, []string{TopicConfig(topic).Path(), DeleteTopicPath(topic)})

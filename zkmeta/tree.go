@@ -22,6 +22,7 @@ func (z tree) doOne(ctx context.Context, op session.Op) (session.Result, error) 
 	return z.zk.Do1(ctx, z.session, op)
 }
 
+// ensurePath creates a persistent node without data, and its parents, if they are missing.
 func (z tree) ensurePath(ctx context.Context, path string) error {
 	if err := z.createRecursive(ctx, path, nil); err != nil && !errors.Is(err, session.ErrNodeExists) {
 		return err

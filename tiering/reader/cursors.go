@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// A cursor says where a consumer reads next, so that the cache can keep the batches that a slower consumer will soon need. maxCursors
-// bounds the cursors of a partition. Only the lowest one matters.
+// A cursor says where a consumer reads next, so that the cache can keep the batches that a slower consumer will soon need.
+
+// maxCursors bounds the cursors of a partition. Only the lowest one matters.
 const maxCursors = 16
 
 // cursor is the range of offsets, from first to last, in which a consumer's next read begins. The two differ if the consumer may have

@@ -12,7 +12,7 @@ import (
 type call struct {
 	op        *Op
 	body      zkproto.Record
-	index     int
+	index     int // of the operation among the arguments of Do, and of its result
 	lostConns int // how many connections were lost while the operation was in flight
 
 	group  *group

@@ -20,13 +20,13 @@ import (
 type Client struct {
 	cfg       Config
 	dispatch  *dispatcher
-	slots     chan struct{} // one token per operation in flight; no budget.Slots, which gives free slots even to a dead connection
+	slots     chan struct{} // one token per operation in flight; a channel, so that a wait can end with the connection
 	listeners []func(Event)
 
 	watches  watches
-	lastZxid int64
+	lastZxid int64 // the newest transaction that the client has seen
 
-	counts      counts
+	counts      counts      // for metrics
 	readsSingly atomic.Bool // the server does not know the operation multiRead, so reads are sent one by one
 	noAddWatch  atomic.Bool // the server has refused the operation addWatch
 

@@ -23,8 +23,8 @@ type conn struct {
 	net        net.Conn
 	in         *bufio.Reader
 	timeout    time.Duration // session timeout that the server granted
-	wake       chan struct{}
-	dead       chan struct{}
+	wake       chan struct{} // tells the writer that out has frames
+	dead       chan struct{} // closed by fail
 	goroutines sync.WaitGroup
 	responded  bool     // the server has sent at least one frame; owned by the reader
 	largeNodes []string // the nodes that warnIfLarge has warned of; owned by the reader

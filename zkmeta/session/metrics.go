@@ -8,7 +8,7 @@ import (
 
 type counts struct {
 	connected, disconnected, expired metrics.Counter
-	refused                          metrics.Counter
+	refused                          metrics.Counter   // failed authentications
 	latency                          metrics.Histogram // of operations, from sending to the response, in nanoseconds
 	waited                           metrics.Counter   // how long callers of Do have waited, in nanoseconds
 }

@@ -28,7 +28,7 @@ type Op struct {
 	acl      []ACL
 	watch    *Watch
 	multi    []Op
-	noChroot bool
+	noChroot bool // path is not relative to the chroot
 }
 
 // Get reads a node's data. The watch w may be nil. The watch is set only if the node exists,

@@ -10,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
+// run keeps the client connected until ctx ends or the session is closed.
 func (c *Client) run(ctx context.Context) {
 	servers := newServerList(c.cfg)
 	defer c.disconnected(ErrStopped)
@@ -22,7 +23,7 @@ func (c *Client) run(ctx context.Context) {
 		switch {
 		case err == nil:
 			reason := c.runConnection(ctx, cn, server)
-			if reason == errClosed {
+			if reason == errClosed { // the client itself has closed the session
 				c.endSession()
 				return
 			}
@@ -104,7 +105,7 @@ func (c *Client) runConnection(ctx context.Context, cn *conn, server target) err
 	c.counts.connected.Inc()
 	c.notify(Connected, cn.session)
 	cn.start()
-	async.Signal(cn.wake)
+	async.Signal(cn.wake) // makes the writer send the requests that connect has queued
 	c.mu.Lock()
 	c.stopTimeoutTimer()
 	c.conn = cn

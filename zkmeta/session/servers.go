@@ -34,10 +34,11 @@ type serverList struct {
 	attempts  int                 // servers tried since the last successful connection
 	resolved  map[string][]string // last known addresses of each server
 	remaining []target            // addresses of the current server that are not tried yet
-	last      target
-	refusing  map[string]bool // the addresses that have refused a connection since the last attempt with another result
+	last      target              // the address that next has returned last
+	refusing  map[string]bool     // the addresses that have refused a connection since the last attempt with another result
 }
 
+// target is a configured server, with one of the addresses to which its name resolves.
 type target struct {
 	server  string
 	address string

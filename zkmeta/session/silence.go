@@ -16,8 +16,9 @@ func (e refusedError) Unwrap() error { return e.error }
 // SilentFor reports whether ZooKeeper has answered no request that was sent within the last d. An idle client sends few requests, so
 // the result means something only while a request waits.
 //
-// Refused connections count as an answer only if they come from all addresses, because other clients may still reach any other server.
-// They no longer count once the next attempt has waited for d: the network may have failed, and the servers may have started since.
+// If all addresses refuse connections, ZooKeeper is down, which is not silence. Some refusals are not enough, because other clients may
+// still reach another server. The refusals no longer count once the next attempt to connect has waited for d: the network may have
+// failed, and the servers may have started since.
 func (c *Client) SilentFor(d time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -61,7 +61,7 @@ func (c *Client) awaitSessionAndChroot(ctx context.Context) error {
 		return err
 	}
 	exists := Exists(c.cfg.Chroot, nil)
-	exists.noChroot = true
+	exists.noChroot = true // the path is absolute; other paths are relative to the chroot
 	_, err := c.Do1(ctx, anySession, exists)
 	if !errors.Is(err, ErrNoNode) {
 		return err

@@ -32,8 +32,8 @@ func ParseResponse(frame []byte) (h ReplyHeader, body []byte, err error) {
 	return h, d.Rest(), d.Err()
 }
 
-// ConnectRequest is the first frame of a client. It has no header. SessionID 0 requests a
-// new session. Otherwise Password must be the password of that session.
+// ConnectRequest is the first frame of a client. It has no header. Its last byte is optional (lastBool). SessionID 0 requests a new
+// session. Otherwise Password must be the password of that session.
 type ConnectRequest struct {
 	ProtocolVersion int32 // always 0
 	LastZxidSeen    int64 // a server that has not seen this transaction rejects the client

@@ -53,9 +53,9 @@ const LargestRequest = 64 << 20
 // 32 KiB. ZooKeeper has no such limit except the frame size.
 const maxPathBytes = 16 << 10
 
-const handshakeTimeout = 10 * time.Second
+const handshakeTimeout = 10 * time.Second // how long a connection may take to send its first request
 
-const containerInterval = time.Minute
+const containerInterval = time.Minute // the time between two searches for containers to delete
 
 func (c Config) withDefaults() (Config, error) {
 	c.TickTime = cmp.Or(c.TickTime, 2*time.Second)

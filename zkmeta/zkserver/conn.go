@@ -39,9 +39,9 @@ type conn struct {
 	sending       int  // number of bytes that the writer is sending
 	closeWhenSent bool // close the connection after everything is sent
 
-	canRead   chan struct{}
-	hasOutput chan struct{}
-	ended     chan struct{}
+	canRead   chan struct{} // wakes the reader when there is room in queue
+	hasOutput chan struct{} // wakes the writer
+	ended     chan struct{} // closed when the connection is closed
 	once      sync.Once
 
 	session  atomic.Pointer[session] // set by the loop; the reader restarts its timeout at each request
@@ -56,7 +56,7 @@ type conn struct {
 	disconnected     bool // reader and writer have ended
 	handshakeDone    bool
 	identities       []identity
-	watched          map[string]struct{}
+	watched          map[string]struct{} // the paths on which it has watches
 	watchBytes       int
 }
 

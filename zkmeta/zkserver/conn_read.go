@@ -13,7 +13,7 @@ import (
 type request struct {
 	header         zkproto.RequestHeader
 	body           zkproto.Record
-	malformed      bool
+	malformed      bool // the body could not be decoded
 	fourLetterWord string
 	auth           saslStep // for a SASL request: the result, which the reading goroutine has computed already
 	size           int
@@ -44,7 +44,7 @@ func (c *conn) read() {
 			return
 		}
 		if s := c.session.Load(); s != nil {
-			s.touch(c.clock.now())
+			s.touch(c.clock.now()) // restarts the session's timeout
 		}
 		r, err := c.decode(frame)
 		if err != nil {

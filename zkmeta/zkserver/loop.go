@@ -44,22 +44,22 @@ type loop struct {
 	inbox *inbox
 	clock clock
 
-	refusals loglimit.Limit
+	refusals loglimit.Limit // limits the log lines about clients that are refused or disconnected
 
 	tree     *tree
 	sessions map[int64]*session
 	watches  *watchTable
 	zxid     int64 // of the last transaction
 
-	storedZxid         int64 // of the last commit; nothingStored before the first one
-	dirtySessions      map[int64]struct{}
-	watchEvents        []watchEvent // of the current transaction
-	stagedConns        []*conn      // connections with staged output, or to be closed
-	served             int          // requests since the last commit
-	nextContainerCheck time.Duration
-	nextCheck          time.Duration
-	full               bool          // the disk is full: changes are rejected
-	nextRoomCheck      time.Duration // while the disk is full: when to check whether it has room again
+	storedZxid         int64              // of the last commit; nothingStored before the first one
+	dirtySessions      map[int64]struct{} // the sessions that the next commit must store or delete
+	watchEvents        []watchEvent       // of the current transaction
+	stagedConns        []*conn            // connections with staged output, or to be closed
+	served             int                // requests since the last commit
+	nextContainerCheck time.Duration      // when to delete the empty containers
+	nextCheck          time.Duration      // when to look for expired sessions and containers
+	full               bool               // the disk is full: changes are rejected
+	nextRoomCheck      time.Duration      // while the disk is full: when to check whether it has room again
 	stats              stats
 }
 
@@ -153,7 +153,7 @@ func (l *loop) serveTurn(c *conn) bool {
 		if c.closing {
 			continue
 		}
-		if r.fourLetterWord != "" {
+		if r.fourLetterWord != "" { // a monitoring command such as "ruok"
 			l.stage(c, func(b []byte) []byte { return append(b, l.fourLetterResponse(r.fourLetterWord)...) })
 			c.closing = true
 			continue

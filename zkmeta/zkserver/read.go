@@ -10,6 +10,7 @@ import (
 
 // This file serves the requests that only read.
 
+// nodeFor returns a node if the client has at least one of the permissions in perm on it.
 func (l *loop) nodeFor(c *conn, path string, perm int32) (*node, error) {
 	n := l.tree.get(path)
 	if n == nil {

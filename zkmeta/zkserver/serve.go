@@ -11,7 +11,7 @@ import (
 // This file dispatches the requests of ZooKeeper clients. In a response, the xid is the client's number of the request, and the
 // zxid is that of the server's latest transaction.
 
-// maxResponseBytes limits the response to a multiRead.
+// maxResponseBytes limits the response to a multiRead, which can read the same large node many times.
 const maxResponseBytes = 16 << 20
 
 // errorCode returns the ZooKeeper error code in err, or ErrSystem if it has none.
@@ -170,5 +170,6 @@ func (l *loop) perform(c *conn, s *session, r request) (zkproto.Record, error) {
 	if op == zkproto.OpCheck {
 		return nil, l.check(c, r.body.(*zkproto.CheckVersionRequest))
 	}
+	// All remaining operations change nodes.
 	return l.transact(func() (zkproto.Record, error) { return l.write(c, op, r.body) })
 }

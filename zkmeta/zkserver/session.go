@@ -27,8 +27,8 @@ type session struct {
 	id        int64
 	password  []byte
 	timeout   time.Duration
-	conn      *conn // nil while the client is not connected
-	lastHeard atomic.Int64
+	conn      *conn        // nil while the client is not connected
+	lastHeard atomic.Int64 // when the client last sent something
 
 	// extendedAt is when the server last restarted the timeout after a pause of its own, or -1 if it never did.
 	extendedAt time.Duration
@@ -111,7 +111,7 @@ func (l *loop) createSession(c *conn, timeout time.Duration) *session {
 		}
 		return nil
 	}
-	if !l.acceptsWrites() {
+	if !l.acceptsWrites() { // the disk is full, so the session could not be stored
 		return nil
 	}
 	l.zxid++

@@ -8,6 +8,7 @@ import (
 // failed request uses no zxid. The operations collect their events in l.watchEvents, and the watches fire only when the whole
 // transaction has succeeded.
 
+// transact runs f as one transaction. It fails while the disk is full.
 func (l *loop) transact(f func() (zkproto.Record, error)) (zkproto.Record, error) {
 	if !l.acceptsWrites() {
 		return nil, zkproto.ErrQuotaExceeded
@@ -32,7 +33,7 @@ func (l *loop) multi(c *conn, r *zkproto.MultiRequest) (zkproto.Record, error) {
 			if !req.Mode.Valid() {
 				return nil, zkproto.ErrMarshalling
 			}
-		case *zkproto.PathWatchRequest:
+		case *zkproto.PathWatchRequest: // the body of a read, such as getData
 			return nil, zkproto.ErrMarshalling
 		}
 	}

@@ -10,7 +10,9 @@ import (
 )
 
 // This file has the operations that change the tree. Each runs within a transaction, whose number is l.zxid. It first makes all checks,
-// and then changes the tree. The order of the checks is ZooKeeper's, because it determines which error a client gets.
+// and then changes the tree. The order of the checks is ZooKeeper's, because it determines which error a client gets. czxid, mzxid and
+// pzxid are the transactions that have created a node, last changed its data, and last changed its list of children. aversion is the
+// version of its ACL.
 
 func (l *loop) write(c *conn, op zkproto.Op, body zkproto.Record) (zkproto.Record, error) {
 	switch r := body.(type) {
