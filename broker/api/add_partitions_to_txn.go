@@ -30,6 +30,7 @@ func (h *txnHandlers) addPartitionsToTxn(
 			resp.ErrorCode = h.codes.of(err)
 			return nil
 		}
+		// Gracchus brokers also use this request to ask each other about transactions. Such an inquiry is in a tagged field.
 		if inquiry, found := txn.ReadInquiry(req); found {
 			txn.WriteAnswer(resp, h.coordinators.Answer(ctx, inquiry))
 			return nil
@@ -70,13 +71,13 @@ func (h *txnHandlers) addToTransactions(
 	ctx context.Context, r *server.Request, list []kmsg.AddPartitionsToTxnRequestTransaction,
 ) ([]kmsg.AddPartitionsToTxnResponseTransaction, error) {
 	outcomes := make([][]txn.Verified, len(list))
-	var adding []int
+	var adding []int // the indexes in list of the transactions that add partitions
 	for i := range list {
 		t := &list[i]
 		var valid bool
 		outcomes[i], valid = h.checkPartitions(r, t)
 		switch {
-		case !valid:
+		case !valid: // checkPartitions has set the errors
 		case t.VerifyOnly:
 			setErrors(outcomes[i], nil) // clear the errors; Verify then sets one for each partition that is not in the transaction
 			if err := h.txns.Verify(t.TransactionalID, t.ProducerID, t.ProducerEpoch, outcomes[i]); err != nil {

@@ -44,7 +44,7 @@ func audited[Q kmsg.Request, S kmsg.Response](
 	}
 }
 
-// The commits of members and the markers of coordinators are frequent, so they skip the describer.
+// isUsualWork reports whether a request is a member's commit or a coordinator's markers. These are too frequent for the audit log.
 func isUsualWork(r *server.Request, req kmsg.Request) bool {
 	switch req := req.(type) {
 	case *kmsg.OffsetCommitRequest:

@@ -29,6 +29,7 @@ type configUpdates struct {
 	byEntity map[zkmeta.ConfigEntity][]zkmeta.ConfigUpdate
 }
 
+// observeUpdates returns a context for the handler. Each configuration that is written with it is added to the second result.
 func observeUpdates(ctx context.Context) (context.Context, *configUpdates) {
 	all := &configUpdates{byEntity: map[zkmeta.ConfigEntity][]zkmeta.ConfigUpdate{}}
 	return zkmeta.ObserveConfigUpdates(ctx, func(u zkmeta.ConfigUpdate) {

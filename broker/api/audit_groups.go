@@ -96,7 +96,7 @@ func (a auditor) offsetCommit(
 			old, had := before[tp]
 			isProgress := isRepeated && (before == nil || had && p.Offset > old)
 			isUnchanged := had && p.Offset == old
-			isTestOfRights := p.Partition < 0 // see admin.CheckRead
+			isTestOfRights := p.Partition < 0 // tools test their rights with a commit to a partition that cannot exist
 			if !isProgress && !isUnchanged && !isTestOfRights {
 				values.add(code, before.value(tp, decimal(p.Offset)))
 			}

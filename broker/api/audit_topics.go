@@ -68,7 +68,8 @@ func shownTopicValue(name, value string) string {
 	return value
 }
 
-// autoCreated records an attempt to create a topic for a Metadata request. err is the error of Topics.AutoCreate.
+// autoCreated records an attempt to create a topic for a Metadata request. err is the error of Topics.AutoCreate. Applications do this
+// in their usual work, so the change is routine: it has a separate budget in the audit log.
 func (a auditor) autoCreated(r *server.Request, name string, err error) {
 	isLeftToOthers := errors.Is(err, kerr.TopicAlreadyExists) || errors.Is(err, kerr.UnknownTopicOrPartition)
 	if isLeftToOthers || coordinators.IsInternalTopic(name) {
@@ -133,7 +134,7 @@ func (a auditor) deleteTopics(
 	for i, out := range resp.Topics {
 		c := newChange(resourceName(acl.Topic, names[i]), out.ErrorCode, out.ErrorMessage)
 		if c.Result != audit.Refused {
-			if isRecorded[names[i]] {
+			if isRecorded[names[i]] { // the request repeats the topic
 				continue
 			}
 			isRecorded[names[i]] = true

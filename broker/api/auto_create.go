@@ -49,7 +49,7 @@ func (a *autoCreator) create(ctx context.Context, name string, wanted *newTopics
 	case err == nil:
 		a.recent.Store(name, deadline)
 		time.AfterFunc(maxCreationWait, func() { a.recent.CompareAndDelete(name, deadline) })
-	case errors.Is(err, topics.ErrBeingCreated): // another request is creating it, so wait as for an own creation
+	case errors.Is(err, topics.ErrBeingCreated): // another request is creating it, so wait as if this one had
 	case errors.Is(err, kerr.TopicAlreadyExists) && isRecent: // wait only as long as the request that has created it
 		deadline = recentDeadline.(time.Time)
 	default:

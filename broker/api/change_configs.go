@@ -36,7 +36,7 @@ func (h *configHandlers) applyChanges(
 			errs[i] = h.checkAllowed(r, c)
 		}
 		if errs[i] == nil && c.kind == kmsg.ConfigResourceTypeTopic {
-			// A change that could divert the records that a relay forwards may also need the right to read the target; see
+			// If the topic is a relay's target, a change could divert its records to a topic that the sender can read; see
 			// targetRights.
 			errs[i] = relayTargets.checkChange(ctx, c)
 		}

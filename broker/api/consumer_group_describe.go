@@ -19,6 +19,7 @@ import (
 func (h *groupHandlers) consumerGroupDescribe(
 	_ context.Context, r *server.Request, req *kmsg.ConsumerGroupDescribeRequest, resp *kmsg.ConsumerGroupDescribeResponse,
 ) error {
+	// describeEach calls the function for each group, with an error if it refuses the group. The sizes let it limit the response.
 	describeEach(r, req.Groups, func(name string, err error) int {
 		out := kmsg.ConsumerGroupDescribeResponseGroup{Group: name, AuthorizedOperations: noOperations}
 		var d group.DescribedConsumerGroup
@@ -60,6 +61,7 @@ func mayDescribeTopics(r *server.Request, d *group.DescribedConsumerGroup) bool 
 	return verdict == nil
 }
 
+// consumerGroupSize returns the approximate size of a description in a response.
 func consumerGroupSize(d *group.DescribedConsumerGroup) (size int) {
 	const perMember, perTopic = 100, 20
 	for i := range d.Members {

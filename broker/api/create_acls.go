@@ -18,11 +18,11 @@ func (h *securityHandlers) createACLs(
 	ctx context.Context, r *server.Request, req *kmsg.CreateACLsRequest, resp *kmsg.CreateACLsResponse,
 ) error {
 	resp.Results = make([]kmsg.CreateACLsResponseResult, len(req.Creations))
-	// The response has no error code for the whole request, so a refusal becomes the result of each ACL in the loop. But a value
-	// UNKNOWN closes the connection even then.
+	// The response has no error code for the whole request, so a refusal becomes the result of each ACL in the loop. An ACL with the
+	// value UNKNOWN closes the connection, even if the request is refused.
 	refusal := aclRefusal(r, h.acls)
 	var bindings []acl.Binding
-	var places []int
+	var places []int // for each binding, its index in the response
 	for i := range req.Creations {
 		c := &req.Creations[i]
 		if hasUnknownElement(c.ResourceType, c.ResourcePatternType, c.Operation, c.PermissionType) {

@@ -28,7 +28,7 @@ func (h *topicHandlers) createPartitions(
 		allowed = authorizeAll(r, acl.Alter, acl.Topic, req.Topics, func(t *kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
 	}
 	var wanted []topics.CreatePartitionsRequest
-	var places []int
+	var places []int // for each element of wanted, its index in the response
 	inResponse := make(map[string]bool, len(mentions))
 	for i := range req.Topics {
 		t := &req.Topics[i]

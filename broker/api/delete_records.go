@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
+// deletedRecords is the outcome of a deletion in one partition.
 type deletedRecords struct {
 	partition *replica.Partition
 	target    int64 // the offset before which records are deleted
@@ -60,12 +61,13 @@ func (h *replicaHandlers) deleteRecords(
 	return nil
 }
 
-// trimRefusals returns an error for each topic that the sender may not trim, or that a rule protects. The others get nil.
+// trimRefusals returns an error for each topic whose records the sender may not delete, or that an operator's rule protects. The others
+// get nil.
 func (h *replicaHandlers) trimRefusals(ctx context.Context, r *server.Request, topics []kmsg.DeleteRecordsRequestTopic) []error {
 	allowed := authorizeAll(r, acl.Delete, acl.Topic, topics, func(t *kmsg.DeleteRecordsRequestTopic) string { return t.Topic })
 	refusals := make([]error, len(topics))
 	var names []string
-	var places []int
+	var places []int // the index of each name in topics
 	for i, t := range topics {
 		if !allowed.Allows(i) {
 			refusals[i] = kerr.TopicAuthorizationFailed

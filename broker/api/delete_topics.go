@@ -42,8 +42,8 @@ func (h *topicHandlers) deleteTopics(
 			continue
 		}
 		name := *t.Topic
-		// If a target of a relay topic is deleted, its records go to a topic for failed records instead. A sender without the
-		// right to read the target could delete it, and then read the records in that other topic.
+		// If a target of a relay topic is deleted, its records go to a topic for failed records instead. A sender without the right to
+		// read the target could delete it, and then read the records in that other topic. checkNoLeak refuses such a deletion.
 		if err := relayTargets.checkNoLeak(name); err != nil {
 			t.ErrorCode, t.ErrorMessage = h.codes.withMessage(err)
 			continue
@@ -76,6 +76,7 @@ func (h *topicHandlers) deleteTopics(
 	return nil
 }
 
+// deleteRefusal returns the error code if the whole request is refused, else 0.
 func (h *topicHandlers) deleteRefusal(version int16, list []kmsg.DeleteTopicsResponseTopic) int16 {
 	if _, active := h.controller.Active(); !active {
 		return kerr.NotController.Code

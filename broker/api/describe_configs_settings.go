@@ -20,6 +20,7 @@ import (
 // refused. Kafka describes a resource as often as the request names it, so one request could cause a response of gigabytes.
 const maxRepeatedConfigs = 5000
 
+// settingEntries returns the settings of one resource of a DescribeConfigs request, if the sender may see them.
 func (res *describedResource) settingEntries() ([]config.Entry, error) {
 	if !res.needsTieringException() { // another broker that asks only about tiered storage needs no ACL for DescribeConfigs
 		if refusal := authorizeConfig(res.sender, acl.DescribeConfigs, res.ResourceType, res.ResourceName); refusal != nil {

@@ -9,16 +9,32 @@
 // decoders and encoders, which do not allocate. Before kmsg decodes a request, package protocol checks
 // that the frame really has as many elements as it announces. A false count thus allocates no memory.
 //
-// Package protocol/report defines what a report is. Packages mirror, share, relay and tiering define the words of their
-// subjects. Each report has a function …Report, which returns its value or nil for none. It may have a function …Rights, which
-// authorizes it first (see configReport). Both get a describedResource, which is one resource of the request.
-//
 // Several handlers have the same fields. view is the broker's metadata cache. codes converts errors to Kafka's error codes. catchUp
 // waits until this broker has applied what it has written to ZooKeeper, so that a client sees its change with its next request.
 //
-// A role is that of leader or follower of a partition in one leader epoch. The broker gets its roles with LeaderAndIsr.
+// # Requests
 //
-// Package server defines what a handler can do with its request. A [server.Verdict] has one decision of the ACLs for each name,
-// and nil allows all. During Request.Yield, a request does not count for its API's limit of concurrent requests. After
-// Request.Pause, its time does not count for the client's quota.
+// Package server passes each handler a [server.Request]. The sender is the client or broker that has sent it.
+//
+//   - Authorize checks the ACLs and writes to the audit log. Allows only checks them. Restricted is false if no ACLs apply to the
+//     sender. A [server.Verdict] has one decision for each name, and nil allows all.
+//   - During Yield, a request does not count for its API's limit of concurrent requests. After Pause, its time does not count for
+//     the client's quota. Draining is closed when the broker begins to stop.
+//   - Reserve takes memory from the budget of all requests. Expect estimates the response's size, so that it is allocated only once.
+//
+// # Words
+//
+//   - A report is a state of the broker that DescribeConfigs returns as if it were a read-only setting (package protocol/report).
+//     A command is a report that also makes the broker act. Each report has a function …Report, which returns its value or nil for
+//     none. A function …Rights or prepare…Report may authorize it first. It returns grantOnlyReport to give the report alone, or
+//     useUsualCheck to demand DESCRIBE_CONFIGS. Both functions get a describedResource, which is one resource of the request.
+//   - A role is that of leader or follower of a partition in one leader epoch. The broker gets its roles with LeaderAndIsr.
+//   - A hint names a partition's current leader in a response with an error (KIP-951).
+//   - A fault is a failure that a test has ordered: the broker refuses a request, or loses or delays its response. Each such request
+//     is a hit. A faultable applies the faults to one request, and is nil if none can apply.
+//   - A describer is a method of auditor. It runs the handler of the same name, and writes the request's changes to the audit log.
+//   - A budget is a limit on memory or on concurrent work. Slots are a semaphore.
+//   - A queue is a share group, and its jobs are its records. A relay topic forwards its records to other topics, its targets.
+//
+// Packages mirror, share, relay and tiering define the other words of their subjects.
 package api

@@ -20,6 +20,7 @@ func (h *txnHandlers) endTxn(ctx context.Context, r *server.Request, req *kmsg.E
 		resp.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
 		return nil
 	}
+	// h.stalled watches for producers that hang in the middle of a transaction. This one needs no more watching.
 	h.stalled.ending(req.TransactionalID, req.Commit)
 	if r.Header.Version >= firstEndVersionWithTxnV2 { // "TxnV2" is version 2 of the transaction protocol (KIP-890)
 		return h.endVersion2(ctx, r, req, resp)

@@ -10,8 +10,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/fault"
 )
 
-// faultable is a request that may meet the faults of a test (see package protocol/fault). Its handler asks for a refusal before
-// it carries out a part of the request. It notes the parts that it has carried out, and gives the response an interceptor for them.
+// faultable is a request that may meet the faults of a test (see package protocol/fault). Its handler asks for a refusal before it
+// carries out a part of the request. It notes the parts that it has carried out, and gives the response an interceptor, a function with
+// which the server can lose or delay it.
 //
 // It outlives the handler if the response is delayed. One goroutine uses it at a time.
 type faultable struct {
@@ -21,7 +22,7 @@ type faultable struct {
 	group    string
 	stopping <-chan struct{}
 
-	refusedBy  *fault.Fault    // a request is one hit, however many of its partitions are refused
+	refusedBy  *fault.Fault    // kept for the further parts, so that a request counts as one hit
 	carriedOut []fault.Request // the parts of the request; acknowledgements in a ShareFetch count as a ShareAcknowledge
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // This file applies faults to the requests of consumers and workers. A fetch meets a fault only where it gets records. Otherwise the
-// empty fetches of an idle client would take all hits, and its test would pass without a fault that matters.
+// empty fetches of an idle client would use up a fault that has a limited number of hits, and the test would prove nothing.
 
 // applyToFetch replaces the records that a fault refuses by its error. It returns the interceptor for the response.
 func (f *faultable) applyToFetch(resp *fetch.Response) server.Interceptor {

@@ -57,7 +57,7 @@ func (h *configHandlers) addFault(ctx context.Context, id, value, user string) e
 		return apierror.New(kerr.InvalidConfig, "The broker cannot read the fault: %v.", err)
 	}
 	f.ID = id
-	f.Hits = 0
+	f.Hits = 0 // only the broker counts hits
 	if err := f.Normalize(); err != nil {
 		return apierror.New(kerr.InvalidConfig, "The fault is not accepted: %v.", err)
 	}

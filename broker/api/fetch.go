@@ -79,6 +79,7 @@ type fetchAdmission struct {
 	usesSharedMemory     bool // the budget for fetches had no room, so the memory comes from the budget of all requests
 }
 
+// admitAndServe authorizes a request, takes the memory for its list of partitions, and then serves it.
 func (h *fetchRecords) admitAndServe(ctx context.Context, r *server.Request, parsed *fetchRequest) error {
 	var admission fetchAdmission
 	admission.isAuthorizedFollower = authorizeFollower(r, parsed.replicaID)

@@ -19,7 +19,7 @@ import (
 // The size of the result must be fixed before all batches are converted. If the messages turn out larger, they are cut off. If they
 // are smaller, the rest is filling: the beginning of an incomplete message, which clients ignore.
 type conversion struct {
-	magic       int8
+	magic       int8          // the format to convert to
 	fetchOffset int64         // records before this offset are left out
 	slots       *budget.Slots // a semaphore; a batch holds a slot while it is converted, because decompressing it may need much memory
 
@@ -28,7 +28,7 @@ type conversion struct {
 	nextPos, endPos  int64 // the batches between them are not converted yet
 	offsetAfterBatch int64 // the log offset after the last batch that was read
 
-	size      int64  // in bytes
+	size      int64  // the size of the converted result in bytes
 	bytesRead int64  // how much of it the server has read
 	unread    []byte // converted bytes that the server has not read yet
 

@@ -14,8 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// Clients before Fetch version 4 cannot read record batches. This file converts the stored batches to the older message formats
-// 0 and 1 for them, which Kafka calls down-conversion.
+// Clients before Fetch version 4 cannot read record batches. This file converts the stored batches to the older message formats 0 and 1
+// for them, which Kafka calls down-conversion. A server.Range is a part of a file, which stays open until the range is released.
 
 // firstBatchFetch is the first version of Fetch whose clients can read record batches. Earlier
 // clients get messages in an older format.

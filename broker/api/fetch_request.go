@@ -5,8 +5,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// fetchRequest reads a Fetch request in place. decode checks the whole request first. Iterations
-// after it cannot fail.
+// fetchRequest reads a Fetch request in place. Its "forgotten" partitions are those that the client removes from its session (KIP-227).
+// decode checks the whole request first. Iterations after it cannot fail.
 //
 //	for f.nextTopic() {
 //		for f.nextPartition() {

@@ -95,10 +95,10 @@ func optionalEpoch(epoch int32) int32 {
 	return max(epoch, replica.NoEpoch)
 }
 
-// stumblesOverGaps reports whether the client must not get the empty batches that cover lost offsets. Such a client does not reach
-// the end of the log until a record follows the gap, so all other clients get them.
+// stumblesOverGaps reports whether the client must not get the empty batches that fill a gap in the log. All other clients get them,
+// because a client without them does not reach the end of the log until a record follows the gap. The exceptions are:
 //
-//   - The old message formats have no empty batch. librdkafka takes the filling in its place for a message that is too large.
+//   - The old message formats have no empty batch. librdkafka takes the padding that replaces it for a message that is too large.
 //   - kafka-go 0.4 goes back to offset 1 if a response has only an empty batch. It uses version 10 without a session.
 func (f *fetchRequest) stumblesOverGaps() bool {
 	return f.version < 4 || f.version == 10 && f.sessionEpoch == noSessionEpoch

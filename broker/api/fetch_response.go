@@ -10,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
+// fetchResult is one partition of a Fetch response.
 type fetchResult struct {
 	topic     string           // before version 13
 	topicID   protocol.TopicID // from version 13 on

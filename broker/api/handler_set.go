@@ -46,6 +46,7 @@ func newHandlerSet(d *Deps, sessions *fetch.Manager) *handlerSet {
 	h.audit = auditor{d}
 	codes := errorCodes{log: d.Logger}
 	addRetry := txn.AddRetry{Backoff: d.GroupLimits.AddPartitionsBackoff, Max: d.GroupLimits.AddPartitionsBackoffMax}
+	// guard makes sure that a partition belongs to a transaction before the transaction writes to it (KIP-890).
 	guard := &txnGuard{verifier: txn.NewVerifier(d.BrokerID, d.Coordinators.Transactions, addRetry), features: d.Features}
 	creator := &autoCreator{topics: d.Topics, view: d.View}
 

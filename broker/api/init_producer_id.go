@@ -23,7 +23,7 @@ func (h *txnHandlers) initProducerID(
 	hasEpoch := req.ProducerEpoch != txn.NoEpoch
 	var err error // unlike result.Err, this is not sent: it means that the connection has ended
 	switch {
-	case result.Err != nil:
+	case result.Err != nil: // refuseProducer has refused the sender
 	case hasID != hasEpoch:
 		result.Err = kerr.InvalidRequest
 	case req.TransactionalID == nil: // an idempotent producer
@@ -76,8 +76,8 @@ func (h *txnHandlers) initTransactional(ctx context.Context, r *server.Request, 
 		TimeoutMS:  req.TransactionTimeoutMillis,
 		ProducerID: req.ProducerID,
 		Epoch:      req.ProducerEpoch,
-		// The producers of the batches that a mirror has copied have ids below this bound. The coordinator gives a new producer
-		// no such id.
+		// A mirror copies batches with their producer ids. These ids are below this bound, and the coordinator gives none to a new
+		// producer.
 		OldProducers: mirrorconfig.OldProducerIDBound(h.settings.Broker().Mirrors),
 	}
 	resultIfStopping := txn.InitResult{ProducerID: txn.NoProducerID, Epoch: txn.NoEpoch, Err: kerr.NotCoordinator}

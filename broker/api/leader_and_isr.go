@@ -24,8 +24,8 @@ func (h *fromController) leaderAndISR(
 	req.TopicStates = nil
 	partitionErrs, requestErr := h.applyRoles(ctx, r, req, changes)
 	if requestErr == nil {
-		// Store the epoch that the request was addressed to. If the stored epoch is the current one, the controller has sent roles
-		// since the latest registration.
+		// Each registration gives this broker a new broker epoch. When the stored one has reached it, the broker's roles are up to
+		// date.
 		h.received.Roles.Store(req.BrokerEpoch)
 	}
 	resp.ErrorCode = h.codes.of(requestErr)
@@ -46,6 +46,7 @@ func (h *fromController) applyRoles(
 ) ([]error, error) {
 	h.busy.Take()
 	defer h.busy.Release()
+	// admit refuses an outdated request, and a sender without the right ClusterAction.
 	if err := h.admit(r, req.ControllerEpoch, req.BrokerEpoch); err != nil {
 		return nil, err
 	}
@@ -60,7 +61,7 @@ func roleChanges(version int16, req *kmsg.LeaderAndISRRequest) []replica.RoleCha
 	}
 	changes := make([]replica.RoleChange, 0, n)
 	add := func(topic string, id protocol.TopicID, p *kmsg.LeaderAndISRRequestTopicPartition) {
-		tagged := logend.ReadRoleTags(&p.UnknownTags)
+		tagged := logend.ReadRoleTags(&p.UnknownTags) // a Gracchus controller adds facts about the elections in tagged fields
 		changes = append(changes, replica.RoleChange{
 			Partition:       protocol.TopicPartition{Topic: topic, Partition: p.Partition},
 			TopicID:         id,

@@ -29,7 +29,7 @@ const maxRepeats = 10
 func (h *replicaHandlers) listOffsets(
 	ctx context.Context, r *server.Request, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse,
 ) error {
-	times := map[protocol.TopicPartition]int{}
+	times := map[protocol.TopicPartition]int{} // how often the request names each partition
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			times[protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}]++
@@ -40,7 +40,7 @@ func (h *replicaHandlers) listOffsets(
 		maxTimes = maxRepeats
 	}
 	var mayDescribe server.Verdict
-	if !r.IsBrokerRead() {
+	if !r.IsBrokerRead() { // a broker that reads for its own work needs no right on the topics
 		mayDescribe = authorizeAll(r, acl.Describe, acl.Topic, req.Topics, func(t *kmsg.ListOffsetsRequestTopic) string { return t.Topic })
 	}
 	var searches []remoteSearch

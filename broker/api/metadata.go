@@ -18,6 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
+// metadata handles Metadata requests, and also DescribeCluster and DescribeTopicPartitions.
 type metadata struct {
 	clusterID string
 	view      *cluster.View
@@ -36,6 +37,7 @@ func (h *metadata) handle(ctx context.Context, r *server.Request) error {
 		return err
 	}
 	req := m.(*kmsg.MetadataRequest)
+	// w encodes the response directly from a snapshot of the cluster. Its methods append to a buffer, and return it.
 	w := metadataWriter{
 		snapshot:          h.view.Snapshot(),
 		listener:          r.Listener.Name,
@@ -59,7 +61,7 @@ func (h *metadata) handle(ctx context.Context, r *server.Request) error {
 		w.clusterOperations = operationsOnCluster(r)
 	}
 	if !r.Subject().Unrestricted() {
-		w.sender = r
+		w.sender = r // w needs the request only if ACLs restrict the client
 	}
 	wantsAll := req.Topics == nil || (w.version == 0 && len(req.Topics) == 0) // version 0 has no null list
 	hasID := func(t kmsg.MetadataRequestTopic) bool { return t.TopicID != [16]byte{} }

@@ -11,8 +11,9 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file responds to Metadata requests for all topics. A response has one part for each block of the MetadataCache: the
-// block's bytes without the topics that the client is not allowed to describe.
+// This file responds to Metadata requests for all topics. The MetadataCache divides the topics into blocks, and keeps each block in
+// encoded form. A response has one part for each block: the block's bytes without the topics that the client is not allowed to
+// describe.
 //
 // The response is never built in memory. The method open computes its size, and the server reads it piece by piece with ReadAt.
 

@@ -7,7 +7,8 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 )
 
-// This file replaces the blocks of the MetadataCache when the cluster's metadata changes.
+// The MetadataCache divides all topics into blocks, and caches each block's encodings under its pointer. This file replaces the blocks
+// when the cluster's metadata changes.
 //
 // A response is sent from the immutable snapshot and blocks with which it began, so a slow client keeps old metadata alive. To bound
 // that memory, c.replacedBytes adds up the size of everything that has been replaced.

@@ -108,7 +108,7 @@ func (h *groupHandlers) fetchGroup(
 	case refusal != nil:
 		err = refusal
 	case q.Topics == nil:
-		offsets, err = h.groups.FetchAllOffsets(nil, q.Group)
+		offsets, err = h.groups.FetchAllOffsets(nil, q.Group) // both methods append to their first argument
 	default:
 		named := partitionsOf(q)
 		offsets, err = h.groups.FetchOffsets(make([]group.CommittedOffset, 0, len(named)), q.Group, named)

@@ -16,9 +16,10 @@ import (
 // offsetForLeaderEpoch returns the end offsets of leader epochs (KIP-101). Consumers and followers
 // use them to find out whether their log was truncated.
 //
-// Gracchus brokers use this API for two more purposes, which they mark with special values in LeaderEpoch. They ask any replica
-// for the end of its log (see package logend). And a leader's successor asks the leader to hand its leadership over (see
-// replica.HandOverEpoch). With a tagged field, a follower objects to a truncation (see Replicas.HearObjections).
+// Gracchus brokers use this API for four more purposes. With special values in LeaderEpoch, they ask any replica for the end of its log
+// (package logend), or ask a leader to hand its leadership over to them. With tagged fields, they send limits or objections. A limit is
+// an offset up to which records may have been committed, and the replica stores it. In an objection, a follower protests against having
+// to truncate its log. If the leader overrules it, the follower truncates. Otherwise it gets an error.
 func (h *replicaHandlers) offsetForLeaderEpoch(
 	ctx context.Context, r *server.Request, req *kmsg.OffsetForLeaderEpochRequest, resp *kmsg.OffsetForLeaderEpochResponse,
 ) error {

@@ -106,7 +106,7 @@ func (p *produceCall) setAppendOptions(r *server.Request) {
 		ProduceVersion: r.Header.Version,
 		Acks:           p.req.acks,
 		Wakeups:        &p.wakeups,
-		DefersCover:    true,
+		DefersCover:    true, // lets all partitions of the request share one write of their offset limits; see produceToPartition
 	}
 	// Another broker may exceed max.message.bytes, for example with a dead letter. It asks for that with a special transactional id.
 	fromOtherBroker := p.appendOptions.Writer == replica.OtherBroker

@@ -92,7 +92,7 @@ func (p *produceCall) produceToPartition(ctx context.Context, topic *cluster.Top
 	case p.leaderMayChange(part, &result):
 		// The high watermark would not do, because it stands still while the ISR is smaller than min.insync.replicas.
 		p.await(part, (*replica.Committer).NotifyReplicated, &result, codeAt)
-	case result.NeedsCover:
+	case result.NeedsCover: // the batch is past the stored offset limit, up to which a later leader would skip offsets
 		p.await(part, (*replica.Committer).NotifyCovered, &result, codeAt)
 	}
 }
@@ -118,7 +118,8 @@ func (p *produceCall) appendTo(
 	p.appendOptions.RetryExpected = p.retries.awaitsEarlierBatch(p.batch())
 	result, err := part.Append(p.req.records, p.appendOptions)
 	if err == nil && bytes.HasPrefix(p.req.transactionalID, []byte(sharestatus.ResendPrefix)) {
-		// The transaction also marks these dead letters as sent back. If a power failure took only the records, their jobs would vanish.
+		// This transaction sends dead letters back to their queue, and marks them as sent. Sync the records now: if a power failure
+		// took them but left that mark, their jobs would vanish.
 		err = part.SyncAsLeader(result.LastOffset + 1)
 	}
 	if err == nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// This file fills in the response for a partition of a Produce request that has failed.
+// This file fills in the response for a partition of a Produce request that has failed. p.req is a cursor over the request, and points
+// at that partition.
 
 func (p *produceCall) encodeRefusal(out *producePartition, err error) {
 	p.setError(out, err)

@@ -93,6 +93,7 @@ func (e *expectedRetries) add(s sentBatch) {
 	e.batches[key] = refusedBatch{sequence, now.Add(retryWindow)}
 }
 
+// awaitsEarlierBatch reports whether the retry of an earlier batch of the same producer and partition is expected.
 func (e *expectedRetries) awaitsEarlierBatch(s sentBatch) bool {
 	if e.count.Load() == 0 {
 		return false

@@ -36,7 +36,7 @@ func (p *produceCall) verify(ctx context.Context) {
 			}
 			tp := protocol.TopicPartition{Topic: topic.Name, Partition: req.partition}
 			if part, err := p.replicas.Partition(tp); err == nil {
-				check.begin(tp, part, record.Batch(req.records).BaseSequence())
+				check.begin(tp, part, record.Batch(req.records).BaseSequence()) // adds it to check.pending if necessary
 			}
 		}
 	}

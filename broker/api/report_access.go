@@ -61,7 +61,7 @@ func identityReport(res *describedResource) (value any) {
 		return nil
 	}
 	// res.ownLogins finds that out by asking the next broker in the cluster's list, which may be asking this one at the same time. So
-	// the wait must not block other DescribeConfigs requests. It yields. The semaphore identitySlots limits it instead of the route.
+	// the request yields while it waits, to let other DescribeConfigs requests run. identitySlots limits how many wait.
 	res.sender.Yield(func() {
 		if err := res.identitySlots.Acquire(res.ctx); err != nil {
 			return

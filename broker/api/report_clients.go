@@ -28,12 +28,13 @@ func prepareClientsReport(res *describedResource) (reportAccess, error) {
 		return useUsualCheck, err
 	}
 	if !res.sender.AllowsCluster(acl.Describe) {
-		return grantOnlyReport, nil // clientsReport will only say Denied, so reserve no memory
+		return grantOnlyReport, nil // the sender gets a report with only the field Denied, so reserve no memory
 	}
 	return grantOnlyReport, res.sender.Reserve(res.ctx, min(res.sender.Clients().Len()*clientCost, maxClientsCost))
 }
 
-// clientsReport has the applications that use this broker. It names only the topics that the client may describe.
+// clientsReport has the applications that use this broker. It names only the topics that the client may describe. The query can ask for
+// the applications of one user or one topic.
 func clientsReport(res *describedResource) any {
 	query, ok := brokerQuery(res)
 	if !ok {

@@ -11,12 +11,13 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file has the report on this broker's damaged files, and the commands that check a topic and that give up damaged records.
+// This file has the report on this broker's damaged files, and two commands. A scrub checks the files of a topic for damage. A skip
+// gives up a partition's damaged records.
 
 const (
 	// damageCost is the memory in bytes for one entry of the report, including the copies that exist until it is encoded.
 	damageCost = 1500
-	// usualDamageEntries stands for the history and the checks of topics, whose numbers are bounded.
+	// usualDamageEntries is an allowance for the report's other entries: the damage that has ended, and the scrubs.
 	usualDamageEntries = 200
 )
 
@@ -63,7 +64,8 @@ func damageReport(res *describedResource) any {
 	return res.listDamage(q)
 }
 
-// maySkipDamage checks the right of DeleteRecords. That request refuses internal topics, so these need a right on the cluster too.
+// maySkipDamage demands the same right as DeleteRecords. That request refuses internal topics, so a skip there also needs ALTER on the
+// cluster.
 func (res *describedResource) maySkipDamage(topic string) bool {
 	if !authorizeOne(res.sender, acl.Delete, acl.Topic, topic) {
 		return false
@@ -85,7 +87,7 @@ func (res *describedResource) listDamage(q replicastatus.DamageQuery) (list repl
 		isVisible := seesAll || (topic != "" && res.sender.Allows(acl.Describe, acl.Topic, topic))
 		return !isSelected || !isVisible
 	}
-	// The progress is read first. Otherwise a check could end in between, and the report would lack the damage that it has found.
+	// The progress is read first. Otherwise a scrub could end in between, and the report would lack the damage that it has found.
 	list.Scrubs = slices.DeleteFunc(res.store.Scrubber.Requests(), func(s replicastatus.Scrub) bool { return hides(s.Topic) })
 	if q.Topic != "" && !hides(q.Topic) {
 		list.Skips = res.replicas.Skips.Latest(q.Topic)

@@ -31,8 +31,9 @@ func groupReport(res *describedResource) any {
 	return g
 }
 
-// claimReport handles another broker's claim on a member of a share group. The claim is encoded in the name of the setting, and
-// the result is its value.
+// claimReport handles a claim: another broker asks this one to give a member of a share group no records for a few seconds. That broker
+// can then give the member a record while it holds no other. The claim is encoded in the name of the setting, and the result is its
+// value.
 func claimReport(res *describedResource) any {
 	if res.shares == nil || !res.asksOnlyForReport() {
 		return nil

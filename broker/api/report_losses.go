@@ -11,8 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file has the report on lost records, and the command that acknowledges them. Both go to ZooKeeper, so all brokers give the
-// same result at once.
+// A loss is an entry in ZooKeeper which says that records may have been lost. This file has the report that lists the losses, and the
+// command with which an operator acknowledges them, which removes them. All brokers give the same result.
 
 const (
 	// maxLossReports is how many requests may have the list of losses in memory at a time.
@@ -72,6 +72,7 @@ func (res *describedResource) answerLossQuery(q replicastatus.LossQuery) (list d
 	selected = slices.DeleteFunc(selected, func(l replicastatus.Loss) bool { return !q.Selects(l) || !(seesAll || res.maySeeLoss(l)) })
 	list = diagnose.LossList{ID: replicastatus.LossesID(selected), Total: len(selected)}
 	if q.Acknowledge != "" {
+		// The command names the list that the operator has seen by its id. If the list has changed since, nothing is removed.
 		list.Changed = q.Acknowledge != list.ID
 		if list.Changed {
 			return list, nil
@@ -86,7 +87,7 @@ func (res *describedResource) answerLossQuery(q replicastatus.LossQuery) (list d
 	return list, nil
 }
 
-// maySeeLoss reports whether the sender may describe all that a report names.
+// maySeeLoss reports whether the sender may describe the topic and the transactional id of a loss.
 func (res *describedResource) maySeeLoss(l replicastatus.Loss) bool {
 	mayDescribe := func(t acl.ResourceType, name string) bool {
 		return name == "" || res.sender.Allows(acl.Describe, t, name)

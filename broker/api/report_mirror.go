@@ -23,7 +23,7 @@ type Mirrors interface {
 	TopicStatus(topic string) []mirrorstatus.Partition
 	Status(ctx context.Context) mirrorstatus.Broker
 	Refresh(ctx context.Context, mirror string) mirrorstatus.Round          // a command: compare both clusters now
-	Restore(ctx context.Context, mirror string) mirrorstatus.Round          // a command: reset the groups' offsets after a drill
+	Restore(ctx context.Context, mirror string) mirrorstatus.Round          // a command: reset the groups' offsets after a trial fail-over
 	Probe(ctx context.Context, mirror string) mirrorstatus.Probe            // whether this broker reaches the source
 	Forks(ctx context.Context, mirror string) []mirrorstatus.Fork           // the offsets from which logs differ from the source's
 	Candidates(ctx context.Context, mirror string) mirrorstatus.Candidates  // the existing topics that can begin to follow the mirror

@@ -8,7 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file has the reports of the review after a restore from a backup.
+// A restore replaces ZooKeeper's data with a backup. Topics that may not match the backup then wait for the operator's decision.
 
 // restoreReport has the problems in the whole cluster that wait for the operator's decision after a restore.
 func restoreReport(res *describedResource) any {

@@ -19,6 +19,7 @@ import (
 
 // This file lists all reports, and adds them to the settings of a describedResource. The files report_*.go compute them.
 
+// reportAccess is the decision of a report's own authorization.
 type reportAccess int
 
 const (
@@ -36,7 +37,7 @@ type configReport struct {
 	doc      string
 	// repeat is true if a resource gets the report again when the request names it twice. Only cheap reports allow that.
 	repeat bool
-	// changesState marks a command, and a report whose query can make it one. TestReportsAreListed compares the lists with it.
+	// changesState marks a command, and a report whose query can make it one. Only TestReportsAreListed reads it.
 	changesState bool
 	// rights is the report's own authorization. It runs before value, and may also reserve memory for the report. If it returns an
 	// error, the resource gets that error, and the reportAccess is ignored. nil means useUsualCheck.
@@ -162,7 +163,8 @@ func (c *configReport) appendTo(entries []config.Entry, res *describedResource) 
 	return append(entries, e), nil
 }
 
-// mayGetLargeReport reports whether a request qualifies for a report that is large or expensive, as package report says.
+// mayGetLargeReport reports whether a request qualifies for a report that is large or expensive. It must ask for nothing else, so that
+// it cannot multiply the work. It must have a flexible version, because earlier ones limit a value to 32 KiB.
 func (res *describedResource) mayGetLargeReport() bool {
 	return res.req.IsFlexible() && res.asksOnlyForReport()
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // After an election, a hint from the old leader can bring a client to the new leader before the controller's LeaderAndIsr request
-// arrives. The request follows soon, whereas a client that gets an error backs off for much longer. So the client's request waits.
+// arrives. LeaderAndIsr follows soon, whereas a client that gets an error backs off for much longer. So the client's request waits.
 
 // maxRoleWait is the longest such wait for a consumer.
 const maxRoleWait = 300 * time.Millisecond
@@ -22,6 +22,7 @@ const maxProduceRoleWait = 50 * time.Millisecond
 // probably have old metadata, so no new role is on its way.
 const justMoved = 2 * time.Second
 
+// roleWait lets one request wait until this broker gets its new roles.
 type roleWait struct {
 	request     *server.Request
 	neededRight acl.Operation // the right that the request needs on its topics

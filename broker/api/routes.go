@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file has the table of requests. [server.Route] explains the fields. MaxConcurrent is h.maxComputing for handlers that
-// mainly compute, and h.maxWaiting for handlers that often wait.
+// This file has the table of requests. [server.Route] explains the fields. Rights lists the ACL operations that a handler may check.
+// MaxConcurrent is h.maxComputing for handlers that mainly compute, and h.maxWaiting for handlers that often wait.
 //
 // Most handlers are wrapped:
 //

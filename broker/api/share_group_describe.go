@@ -15,6 +15,7 @@ import (
 func (h *shareGroupHandlers) shareGroupDescribe(
 	_ context.Context, r *server.Request, req *kmsg.ShareGroupDescribeRequest, resp *kmsg.ShareGroupDescribeResponse,
 ) error {
+	// describeEach calls the function for each group, with an error if it refuses the group. The sizes let it limit the response.
 	describeEach(r, req.GroupIDs, func(id string, err error) (size int) {
 		out := kmsg.ShareGroupDescribeResponseGroup{GroupID: id, AuthorizedOperations: noOperations}
 		if err == nil {

@@ -14,7 +14,7 @@ import (
 // argument true tells package wire.
 type shareEncoder struct {
 	*shareRecords
-	fetch     bool
+	fetch     bool // the request is a ShareFetch
 	version   int16
 	listener  string
 	faultable *faultable // nil unless the request may meet a fault
@@ -72,7 +72,7 @@ func (e *shareEncoder) appendPartitionOrError(response *server.Response, r *shar
 		r.Err = kerr.KafkaStorageError
 		r.Records = nil
 		r.Deliveries = nil
-		e.appendPartition(response, r, hints)
+		e.appendPartition(response, r, hints) // cannot fail without records
 	}
 }
 

@@ -42,7 +42,7 @@ func (h *shareGroupHandlers) shareState(ctx context.Context, r *server.Request) 
 		request.Respond = func(result state.Result) { w.complete(i, result) }
 		h.states.Serve(request)
 	}
-	response := r.Delay(w.end)
+	response := r.Delay(w.end) // the server calls w.end if the connection closes or the broker stops
 	w.begin(response)
 	return nil
 }

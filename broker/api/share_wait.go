@@ -23,7 +23,7 @@ type shareWait struct {
 func respondWhenReady(r *server.Request, call *share.Call, encoder shareEncoder) {
 	r.ReleaseBody()
 	w := &shareWait{encoder: encoder, call: call, draining: r.Draining()}
-	later := r.Delay(w.end)
+	later := r.Delay(w.end) // the server calls w.end if the client disconnects or the broker stops
 	w.later.Store(later)
 	// w.send runs when the call has its result, possibly in another connection's goroutine. Protect ensures that a panic there
 	// closes only this connection.
@@ -50,7 +50,7 @@ func (w *shareWait) send(resp share.Response) {
 		releaseShareResults(&resp)
 		return
 	}
-	if later.Context().Err() != nil {
+	if later.Context().Err() != nil { // the client has disconnected
 		releaseShareResults(&resp)
 		later.Drop()
 		return

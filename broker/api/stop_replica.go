@@ -40,6 +40,7 @@ func (h *fromController) applyStops(
 ) ([]error, error) {
 	h.busy.Take()
 	defer h.busy.Release()
+	// admit refuses an outdated request, and a sender without the right ClusterAction.
 	if err := h.admit(r, req.ControllerEpoch, req.BrokerEpoch); err != nil {
 		return nil, err
 	}

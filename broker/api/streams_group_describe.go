@@ -19,6 +19,7 @@ import (
 func (h *streamsGroupHandlers) streamsGroupDescribe(
 	_ context.Context, r *server.Request, req *kmsg.StreamsGroupDescribeRequest, resp *kmsg.StreamsGroupDescribeResponse,
 ) error {
+	// describeEach calls the function for each group, with an error if it refuses the group. The sizes let it limit the response.
 	describeEach(r, req.Groups, func(name string, refusal error) (size int) {
 		out := kmsg.StreamsGroupDescribeResponseGroup{Group: name, AuthorizedOperations: noOperations}
 		var d group.DescribedStreamsGroup
@@ -53,6 +54,7 @@ func (h *streamsGroupHandlers) streamsGroupDescribe(
 	return nil
 }
 
+// streamsGroupSize returns the approximate size of a description in a response.
 func streamsGroupSize(d *group.DescribedStreamsGroup) (size int) {
 	const perMember, perEntry = 150, 16 // estimates of the bytes besides the strings
 	for i := range d.Topology.Subtopologies {

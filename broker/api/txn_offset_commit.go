@@ -116,6 +116,7 @@ func (h *txnHandlers) commitResults(
 	version int16, req *kmsg.TxnOffsetCommitRequest, c *group.Commit, allowed server.Verdict, refusal error,
 ) []kmsg.TxnOffsetCommitResponseTopic {
 	topics := make([]kmsg.TxnOffsetCommitResponseTopic, len(req.Topics))
+	// outcomes.next returns the results of c.Offsets one by one, and an error for each partition that was left out of the commit.
 	outcomes := commitOutcomes{offsets: c.Offsets, refusal: refusal}
 	for i := range req.Topics {
 		t := &req.Topics[i]

@@ -60,8 +60,9 @@ func version2Period(f feature.Finalized) producerstate.Period {
 	return producerstate.Period(f.Epoch + 1) // f.Epoch grows with each change of the features; add 1, because NoPeriod is 0
 }
 
-// begin adds the partition to pending if the coordinator must be asked about it. It ignores errors other than an outdated
-// producer epoch and an unsettled gap. For example, if this broker does not lead the partition, the append returns that error later.
+// begin adds the partition to pending if the coordinator must be asked about it. It fails the partition if the producer's epoch is
+// outdated, or if the partition refuses transactions for now because of a new gap. It ignores other errors, because the append returns
+// them later.
 func (c *txnCheck) begin(tp protocol.TopicPartition, part *replica.Partition, sequence int32) {
 	var v replica.Verification
 	var needed bool
@@ -74,7 +75,7 @@ func (c *txnCheck) begin(tp protocol.TopicPartition, part *replica.Partition, se
 	switch {
 	case errors.Is(err, kerr.InvalidProducerEpoch):
 		c.fail(tp, kerr.InvalidProducerEpoch)
-	case errors.Is(err, kerr.NotEnoughReplicas): // a gap is unsettled; if that ended before the append, the batch would be unverified
+	case errors.Is(err, kerr.NotEnoughReplicas): // the gap: if the refusal ended before the append, the batch would be unverified
 		c.fail(tp, kerr.CoordinatorNotAvailable)
 	case needed:
 		c.pending = append(c.pending, pendingCheck{tp: tp, part: part, sequence: sequence, Verification: v})

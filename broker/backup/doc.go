@@ -18,6 +18,11 @@
 // Brokers must not run during a restore. Until a restore has finished, the znode /cluster/id holds a marker in place of
 // the id, so that no broker starts on a part of the state (marker.go). An interrupted restore can be repeated.
 //
-// The trunk is the first two levels of znodes, such as /brokers and /brokers/topics. Package review defines the words of
-// reviews, and package mirror those of mirrors.
+// # Words
+//
+//   - The trunk is the first two levels of znodes, such as /brokers and /brokers/topics.
+//   - A rebuild is one run of "gracchus restore --from-logs", and a [Plan] says what it adds to ZooKeeper. It often follows the
+//     restore of a backup, and can be repeated on each broker's host.
+//   - The review (package review) lists the restored topics in ZooKeeper, for the operator to confirm. In it, each broker reports its
+//     stray logs, which ZooKeeper does not account for, and the logs that it misses.
 package backup

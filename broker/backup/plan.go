@@ -23,8 +23,8 @@ type Plan struct {
 	newEpoch         int32                       // the leader epoch with which the rebuilt partitions continue
 	inspectedBrokers map[int32]bool              // the brokers whose log directories were read
 	renames          map[string][]storage.Rename // the partition directories to rename, by log directory
-	existing         *Existing
-	reviewState      *review.State // the topics of earlier restores, and the brokers' reports on their logs
+	existing         *Existing                   // what is in ZooKeeper
+	reviewState      *review.State               // the topics of earlier restores, and the brokers' reports on their logs
 }
 
 // PlannedTopic is a topic that a plan creates, or to whose partitions it adds replicas.

@@ -100,9 +100,9 @@ func (w nodeRewriter) beginTopic(name string, data []byte) Node {
 	return Node{Path: review.TopicPath(name), Data: review.Encode(entry)}
 }
 
-// resetMirrorState returns the data to restore for a node. That is the node's own data, except for the configuration of a
-// mirror's copy. If that topic was in the state Discarding or in a drill, it gets the state Following. Discarding and a drill end
-// in a truncation, which would remove all records newer than the backup.
+// resetMirrorState returns the data to restore for a node. That is the node's own data, except for the configuration of a mirror's
+// copy. If that topic was in the state Discarding or in a drill (a trial fail-over), it gets the state Following. Discarding and a
+// drill end in a truncation, which would remove all records newer than the backup.
 func resetMirrorState(n Node) ([]byte, error) {
 	name, ok := owningTopic(n.Path)
 	if !ok || n.Path != zkmeta.TopicConfig(name).Path() {

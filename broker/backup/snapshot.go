@@ -40,7 +40,7 @@ func Save(ctx context.Context, zk *session.Client, root string, w io.Writer) (Su
 	if s.Owner, err = owner(ctx, zk, root); err != nil {
 		return s, err
 	}
-	t.dropsDeleting = true
+	t.dropsDeleting = true // leave out the topics that somebody has asked to delete
 	err = s.write(w, func(add func(Node) error) error {
 		return t.inOrder(ctx, func(n Node) error {
 			if !belongsInBackup(n) {
@@ -57,7 +57,7 @@ func Save(ctx context.Context, zk *session.Client, root string, w io.Writer) (Su
 var transientParents = []string{
 	"/admin", zkmeta.ConfigChangesPath, zkmeta.ISRChangesPath, zkmeta.LogDirEventsPath,
 	"/kafka-acl-changes", "/kafka-acl-extended-changes", "/delegation_token/token_changes", review.Path, zkmeta.RemoteDeletionsPath,
-	zkmeta.GenerationsPath, // the log directories may be restored from copies too
+	zkmeta.GenerationsPath, // these describe the log directories, which may be restored from older copies too
 }
 
 // belongsInBackup reports whether a node still means something after all brokers have stopped. It leaves out ephemeral

@@ -10,8 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// multiBytes limits a multi request. ZooKeeper's transaction is larger than its request, and both must stay below ZooKeeper's
-// size limit, jute.maxbuffer.
+// multiBytes limits a multi, ZooKeeper's request for several changes at once. ZooKeeper's transaction is larger than its request, and
+// both must stay below ZooKeeper's size limit, jute.maxbuffer.
 const multiBytes = 128 << 10
 
 // createAll creates nodes. In the list, parents must come before their children.

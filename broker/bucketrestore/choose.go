@@ -10,7 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/tiering/inventory"
 )
 
-// choose returns the topics that the operator wants and those of an interrupted restore, one for each name.
+// choose returns the topics that the operator wants and those of an interrupted restore, one for each name. p.from is the bucket, and
+// p.to the cluster.
 //
 // A bucket can have several topics with one name and different ids, if a topic was deleted and created again. A topic that is
 // chosen by its id gets the name, and otherwise the newest does. The plan lists the others as skipped.

@@ -7,10 +7,14 @@
 // in the bucket, and writes their metadata itself. Further replicas are ordinary new followers.
 //
 // From the first write to the last one, brokers refuse to start (see package backup). An interrupted restore can be run again.
-// ¶ The package uses these words: • An upload is a segment in the bucket, and its manifest is the object that describes it
-// (package inventory). • A heartbeat is an object that a Gracchus broker regularly writes to the bucket, with a list of its
-// topics. The broker counts as stopped when the object has not changed for a certain time, its silence. A Kafka broker writes
-// none (package heartbeat).
+//
+// # Words
+//
+//   - The source is the bucket. The target is the stopped broker that gets the topics, with its ZooKeeper.
+//   - An upload is a segment in the bucket, and its manifest is the object that describes it. Package inventory lists the uploads.
+//     For each partition, it chooses those that form one log, and gives a reason for each one that it skips.
+//   - A heartbeat is an object that a Gracchus broker regularly writes to the bucket, with a list of its topics (package heartbeat).
+//     The broker counts as stopped when the object has not changed for a certain time, its silence. A Kafka broker writes none.
 package bucketrestore
 
 import (
@@ -90,7 +94,7 @@ func restore(ctx context.Context, from *source, to *target) (*Plan, error) {
 	if len(plan.Topics) == 0 {
 		return plan, nil
 	}
-	if err := from.checkUnused(ctx, plan); err != nil {
+	if err := from.checkUnused(ctx, plan); err != nil { // looks for signs that the old cluster still runs
 		return nil, err
 	}
 	if err := o.Confirm(plan); err != nil {

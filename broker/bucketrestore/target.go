@@ -13,10 +13,10 @@ import (
 
 // target is the stopped broker that gets the topics from a bucket, and its ZooKeeper.
 type target struct {
-	offline.Stopped
-	settings *config.Settings
-	znodes   *backup.TieredRestore // writes the topics to ZooKeeper, and knows of an interrupted restore
-	broker   int32                 // −1 if its id has to be generated
+	offline.Stopped // has Session (ZooKeeper), Existing (the present znodes), Store (the logs) and Dirs
+	settings        *config.Settings
+	znodes          *backup.TieredRestore // writes the topics to ZooKeeper, and knows of an interrupted restore
+	broker          int32                 // −1 if its id has to be generated
 }
 
 func newTarget(settings *config.Settings, stopped offline.Stopped) (_ *target, err error) {

@@ -21,7 +21,8 @@ func planACLs(r *request, added, removed []admin.ACL) *plan {
 	review := admin.ReviewACLs(r.Context(), r.client, r.ownBroker(), added, removed)
 	p := &plan{Sheet: newSheet(aclHeads...), Warnings: asWarnings(review.Warnings), details: aclDetails(changed)}
 	// New ACLs can cause a lock-out: the brokers lose rights that they need, or the user loses the right to undo the change.
-	// review.Needed has the ACLs that would prevent that. The form takes only one principal, so offer a command if there are several.
+	// review.Needed has the ACLs that would prevent that. The form takes only one principal at a time, so offer a command if several
+	// ACLs are needed.
 	isAddition := len(added) > 0
 	if isAddition && len(review.Needed) > 1 {
 		p.warn("To avoid the lock-out, run this first: %s", review.Remedy())

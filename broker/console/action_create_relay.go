@@ -12,9 +12,11 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// allowHalfMessages is the value of the form field "checks" that gives the relay topic a check topic.
+// allowHalfMessages is the value of the form field "checks" that allows half messages: records that the brokers hold back until the
+// producer commits them.
 const allowHalfMessages = "allow"
 
+// newRelayNeed is the ACL that a user needs for this dialog. The text names the further rights, which depend on the input.
 var newRelayNeed = needs(acl.Create, aNewTopic).
 	and("READ on the relay topic, WRITE on the topics that it names, and CREATE on the missing ones")
 

@@ -42,6 +42,7 @@ func deleteRecords(r *request) (*dialog, error) {
 	return d, nil
 }
 
+// parseTrim reads the form. A trim says which of the oldest records of a topic are to be deleted.
 func parseTrim(r *request, topic string) (*admin.Trim, error) {
 	trim := &admin.Trim{Topic: topic}
 	if given := r.field("partition"); given != "" {

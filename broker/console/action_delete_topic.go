@@ -22,7 +22,7 @@ func deleteTopic(r *request) (*dialog, error) {
 func planTopicDeletion(r *request, topic *search.Topic) (*plan, error) {
 	name := topic.Name
 	id := topic.ID()
-	rules, _ := r.rules() // without them, the brokers refuse the deletion after the user has confirmed it
+	rules, _ := r.rules() // if the rules for topics cannot be read, the brokers still enforce them
 	if err := rules.CheckDeletion(name); err != nil {
 		return nil, problem{status: http.StatusConflict, text: err.Error()}
 	}
@@ -30,7 +30,7 @@ func planTopicDeletion(r *request, topic *search.Topic) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	logs, notes := r.logs(name)
+	logs, notes := r.logs(name) // the start and end offsets of the partitions
 	readers := r.readers(name)
 	p := &plan{
 		Text: "This deletes the topic with its settings and all its records, also those in a remote store. That cannot be undone. " +
@@ -68,7 +68,7 @@ func planTopicDeletion(r *request, topic *search.Topic) (*plan, error) {
 // checkDeletion returns the warnings about the deletion of a topic. It must read the whole cluster, because any other topic may
 // be a relay topic that needs this one.
 func (r *request) checkDeletion(topic string) (warnings []string, err error) {
-	_, release, err := r.memory.admit(r.Context())
+	_, release, err := r.memory.admit(r.Context()) // waits until the memory budget has room for all metadata
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func (shown topicUse) checkStillUnused(r *request, topic string) error {
 	limited.Request = r.WithContext(ctx)
 	r = &limited
 	if shown.readers == 0 {
-		r.session.dropCaches()
+		r.session.dropCaches() // so that the next line asks the brokers for the groups
 		if len(r.readerNames(topic, r.readers(topic))) > 0 {
 			return errTopicGained("readers")
 		}

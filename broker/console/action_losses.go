@@ -11,6 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
+// The brokers keep a report on each loss of records, and raise an alert until the operator acknowledges the reports.
 const acknowledgeLossesPath = "/actions/acknowledge-losses"
 
 // lossLinks returns the link to the action if there is something to acknowledge.

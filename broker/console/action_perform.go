@@ -90,7 +90,7 @@ func (a *actions) run(r *request, ch *change, res *result) {
 	detached.Request = r.WithContext(ctx)
 	var err error
 	res.outcome, err = a.doAndRecover(&detached, ch)
-	r.session.dropCaches()
+	r.session.dropCaches() // the lists of topics, groups and so on may be outdated now
 	res.err = a.logChange(r, ch, err)
 }
 

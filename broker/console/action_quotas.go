@@ -13,7 +13,7 @@ import (
 
 var backToQuotas = link("Show the quotas", "/quotas")
 
-// quotaLabels has the names of entities and quotas for people.
+// quotaLabels has the names of entities and quotas for people. An entity is what a quota applies to, such as a user or a client id.
 var quotaLabels = map[string]string{
 	admin.QuotaUser: "User", admin.QuotaClient: "Client id", admin.QuotaIP: "IP address",
 	"producer_byte_rate": "Produce, bytes/s", "consumer_byte_rate": "Fetch, bytes/s", "request_percentage": "Request time, %",

@@ -47,6 +47,7 @@ func resendLetters(r *request) (*dialog, error) {
 	}, nil
 }
 
+// outcomeTitles has the text with which the preview shows each outcome of a letter.
 var outcomeTitles = map[deadletters.Outcome]string{
 	deadletters.Sent: "Send", deadletters.SentBefore: "Sent before", deadletters.Duplicate: "Duplicate", deadletters.NoContent: "No copy",
 	deadletters.NotALetter: "Not a letter", deadletters.OtherTopic: "Other topic", deadletters.Superseded: "Superseded",

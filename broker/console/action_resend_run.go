@@ -16,8 +16,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/records"
 )
 
-// Without a producer, a run of a [deadletters.Resender] only reports what it would do. With one, it commits its position, so that a
-// later run continues after the letters that were handled.
+// A [deadletters.Resender] sends dead letters back to their original topics. Without a producer, a run only reports what it would do.
+// With one, it commits its position, so that a later run continues after the letters that were handled.
 
 // resender returns a Resender without a producer, for the queue and the decisions in the request's URL.
 func (r *request) resender(filter deadletters.Filter) (*deadletters.Resender, error) {

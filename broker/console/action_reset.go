@@ -91,7 +91,7 @@ func (g resettable) plan(r *request) (*plan, error) {
 	}
 	p.confirmByTyping(g.Name)
 	p.Warnings = asWarnings(offsetreset.Warnings(target, offsets, time.Now()))
-	p.warnIfAny(offsetreset.StateWarning(g.Group))
+	p.warnIfAny(offsetreset.StateWarning(g.Group)) // warns a streams group that its state stores are not reset
 	p.done = outcome{
 		Title: "The offsets are reset",
 		Text:  quote(g.Name) + " has new offsets in " + counted(len(offsets), "partition") + ". The log of the broker has the old ones.",

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-const writeTime = 10 * time.Second
+const writeTime = 10 * time.Second // how long the console tries to write a message
 
 // The values of the form's fields key-form and value-form, which say how to read the input. The value "" means plain text.
 const (

@@ -26,8 +26,8 @@ type actions struct {
 	connect     connectFunc
 	messages    *messages // the console's reader of records; its limits also apply to the actions that read dead letters
 	logger      *slog.Logger
-	audit       *audit.Log // may be nil
-	guard       *guard
+	audit       *audit.Log      // may be nil
+	guard       *guard          // refuses requests that other web sites have caused
 	results     recent[*result] // the results of the latest changes; only the login session that has made a change gets its result
 	plans       recent[*plan]   // the previews that wait for a confirmation
 	busy        sync.RWMutex    // each change holds a read lock until it is logged; close takes the write lock to wait for them

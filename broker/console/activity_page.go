@@ -54,8 +54,9 @@ func showActivity(r *request) error {
 		title = "Activity of broker " + chosen
 	}
 	var span history.Span
-	p.Plots, span = newPlots(r.Request)
-	const wholeBroker = "" // in place of the name of a topic or a group
+	p.Plots, span = newPlots(r.Request) // span is the period that the plots show, from the URL
+	const wholeBroker = ""              // in place of the name of a topic or a group
+	// Ask each broker for the measurements that it has recorded.
 	h := r.histories(brokers, report.Activity, span, wholeBroker)
 	p.Plots.Notes = h.notes()
 	p.Topics = busiest(h)

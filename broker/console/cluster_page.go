@@ -20,7 +20,7 @@ type clusterPage struct {
 	Plots      *plots     // of the traffic
 }
 
-const maxStartProblems = 5
+const maxStartProblems = 5 // how many problems the template lists
 
 // showCluster serves the console's start page. It reads the versions, the plots and the overview at the same time.
 func showCluster(r *request) error {

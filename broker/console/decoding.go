@@ -9,6 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/console/search"
 )
 
+// A key or a value can name a schema in a schema registry. The console then decodes it to a schemas.Decoded, which is nil for other
+// keys and values. noRegistry is the advice if the broker has no registry.
 const noRegistry = "To decode it, set gracchus.schema.registry.url in the broker's properties."
 
 // failed reports whether something is wrong with a record, its schema or the registry. Having no registry is no failure.

@@ -14,9 +14,9 @@ import (
 // dialog is the form of an action. Without fields, the action begins with its preview.
 type dialog struct {
 	Title   string
-	Lead    string
+	Lead    string // the introduction below the title
 	Notes   []string
-	Choices []linkView
+	Choices []linkView  // other forms of this action
 	Facts   []parameter // names and values that are only shown
 	Fields  []field
 	// SkipPreviewButton is the title of a button that skips the preview, unless the plan has a warning or must be confirmed by typing a name.

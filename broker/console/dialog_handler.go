@@ -94,9 +94,10 @@ func (h dialogHandler) submitFields(r *request) error {
 	return h.planAndShow(r, d, nil)
 }
 
-// confirm makes the change of the kept plan with this id. It wraps the plan in a [change] for actions.perform.
+// confirm makes the change of the kept plan with this id. It wraps the plan in a [change] for actions.perform, which calls its function
+// do, logs the result, and redirects the browser.
 func (h dialogHandler) confirm(r *request, id string) error {
-	p := h.keptPlan(r, id)
+	p := h.keptPlan(r, id) // nil if the plan has expired or was used
 	typedWrongName := p != nil && r.field("confirmation") != p.NameToType
 	if typedWrongName {
 		return h.askForNameAgain(r, p, id)

@@ -19,16 +19,27 @@
 //
 // # Words
 //
+//   - A visitor is the person who has asked for a page. A stranger is a visitor on another host who has not logged in. Each login has
+//     a session, with its own Kafka client and caches. All visitors without a login share one session.
+//   - A handler gets a [request] r. r.client is the session's Kafka client, and r.admin is the same with kadm's interface.
+//     r.ownBroker is the broker that serves the console.
+//   - A type such as topicPage is what the template of the same name (topic_page.templ) shows. The frame surrounds the content of
+//     every page: the title, the name of the cluster, and the menu. A section is an entry of the menu. An address is a URL.
+//   - A sheet is a table. A [list] is the search text, the order and the page number of a long table. [choose] filters, sorts and
+//     pages rows as the URL says; its last argument is the default order. An order with the field down is descending by default.
+//   - A [problem] is an error with a text for the user. A diagnose.Problem is something else: a finding of the health checks.
+//     A note is a sentence on a page, which usually says what could not be read. A number that could not be read is [unknown].
+//   - A reading is one run of the function that fills a cache, such as that of all partitions or all groups.
 //   - An action changes the cluster as the user, if actions are enabled (dialog_kinds.go lists them). It has up to three steps.
 //     A [dialog] is its form. dialog.plan turns the input into a preview, the [plan]. plan.do makes the change once the user has
-//     confirmed it. The action stops if dialog.state changes between two steps. dialog.subject and plan.details go into the log.
-//   - A visitor is the person who has asked for a page. A stranger is a visitor on another host who has not logged in.
-//   - The frame surrounds the content of every page: the title, the name of the cluster, and the menu.
-//   - A [problem] is an error with a text for the user. A note is a sentence on a page that says what could not be read.
-//   - A reading is one run of the function that fills a cache, such as that of all partitions or all groups.
-//   - A type such as topicPage is what the template of the same name (topic_page.templ) shows.
+//     confirmed it, and plan.done is the page that follows. The action stops if dialog.state changes between two steps.
+//     dialog.subject and plan.details go into the log. [offered] drops the links to actions that the visitor may not use.
+//   - A queue is a share group. Its records are jobs, its members are workers, and a "letter" is a dead letter.
+//   - A relay topic forwards its records to other topics. A record is pending until then, and goes to the relay's failed topic if it
+//     cannot be forwarded.
+//   - An instance is a process of a Kafka Streams application. Its threads are the members of a streams group.
 //
-// The packages share, relay and mirror define the words of queues, relay topics and mirrors. A "letter" is a dead letter.
+// The packages share, relay and mirror define the other words of queues, relay topics and mirrors.
 package console
 
 //go:generate go -C ../../scripts/tools tool templ generate -path ../../broker/console

@@ -96,6 +96,7 @@ func (e *exporter) undecoded(partition int32, offset int64, err error) {
 	}
 }
 
+// problem writes a line with an error into the file.
 func (e *exporter) problem(format string, args ...any) error {
 	e.lines.Error(fmt.Sprintf(format, args...))
 	return e.lines.Out.WriteByte('\n')
@@ -117,6 +118,6 @@ func (e *exporter) end(err error) {
 	_, _ = e.Write(nil) // sets the HTTP headers if the file is empty
 	if err != nil {
 		_ = http.NewResponseController(e.response).Flush()
-		panic(http.ErrAbortHandler)
+		panic(http.ErrAbortHandler) // net/http recovers this, and breaks the connection
 	}
 }

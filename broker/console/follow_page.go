@@ -79,7 +79,7 @@ func (ms *messages) readNew(r *request, name string) (*followPage, error) {
 		}
 		values.Set("partition", "0")
 	}
-	p, q, err := parseMessageQuery(values, topic)
+	p, q, err := parseMessageQuery(values, topic) // p is the page to fill, and q says which messages to read
 	if err != nil {
 		return nil, err
 	}

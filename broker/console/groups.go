@@ -66,7 +66,7 @@ func (c clusterReader) listGroups(ctx context.Context) ([]admin.Group, error) {
 		return nil, err
 	}
 	groups, err := admin.ListGroupsAt(ctx, c.client, brokers)
-	c.memory.sawGroups(len(groups))
+	c.memory.sawGroups(len(groups)) // lets c.memory estimate how much the next reading needs
 	return groups, err
 }
 
@@ -84,7 +84,7 @@ func (c clusterReader) readGroups(ctx context.Context) (*groupList, error) {
 	// The metadata is requested only if a group has offsets, and at most once.
 	metadata := sync.OnceValues(func() (*kmsg.MetadataResponse, error) { return c.metadata(ctx) })
 	var failures []error
-	var endsErr error
+	var endsErr error // the first error in reading the end offsets of partitions
 	// Read a part of the groups at a time, so that their offsets fit into memory.
 	for some := range admin.GroupsInParts(ctx, consumers) {
 		lags, err := admin.LagsAt(ctx, c.client, some, func(context.Context) (*kmsg.MetadataResponse, error) { return metadata() })

@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// address(path, nil, name, value, ...) builds the URL of a link, such as /topic?name=orders, and leaves out the parameters
-// whose value is empty.
+// This file builds the tabs and the action buttons of the pages. A page's subject is in its URL, as in /topic?name=orders. The
+// parameters of a link are names and values, alternating.
 
 // pageSubject returns the topic or the queue that a page is about. Both are empty if it is about neither.
 func pageSubject(u *url.URL) (topic, queue string) {

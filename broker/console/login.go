@@ -41,6 +41,7 @@ type visitor struct {
 
 func (v visitor) isOnLoginPage() bool { return v.path == "" }
 
+// visitor returns the part of a visitor that follows from the request's path and session.
 func (l *logins) visitor(r *http.Request) visitor {
 	v := visitor{path: r.URL.RequestURI()}
 	if s := l.session(r); s != nil {

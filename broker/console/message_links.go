@@ -7,8 +7,9 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/console/search"
 )
 
-// setLinks sets the links on the page of one message. p.Value must be set. query has the parameters of the page's URL, in which
-// "as" chooses the form of the value (text, JSON or hex), and "from" the first byte to show of a long value.
+// setLinks sets the links on the page of one message. p.Value must be set. query has the parameters of the page's URL, in which "as"
+// chooses the form of the value (text, JSON or hex), and "from" the first byte to show of a long value. Such a value is shown in ranges
+// of bytes.
 func (p *messagePage) setLinks(m search.Message, query url.Values) {
 	p.setFormTabs(query)
 	p.setRangeLinks(m, query)

@@ -40,7 +40,7 @@ type messagesPage struct {
 	Done, Total   int64 // the number of offsets seen since the search began, and that number plus Left
 
 	// These are the URLs of links. Each is empty if there is nothing to link to.
-	GoOn           string
+	GoOn           string // continues the search
 	Other          string // searches in the other direction
 	Everywhere     string // searches all partitions instead of the guessed one
 	Oldest, Newest string

@@ -27,7 +27,7 @@ func (t mirroredTopic) note(topic string) string {
 	case mirrorconfig.Fenced:
 		return "This topic is fenced: it takes no writes, because another cluster takes over. If you have given up that switch, run " +
 			"gracchus config alter topic " + topic + " --delete-config " + mirrorconfig.TopicState + "."
-	case mirrorconfig.Drill:
+	case mirrorconfig.Drill: // a trial fail-over
 		return "This topic is in a drill: it takes writes, and copies nothing. The end of the drill discards those writes."
 	case mirrorconfig.Following:
 		return "This topic follows another cluster. It gets its records, its partitions and some settings from there, and takes no writes."

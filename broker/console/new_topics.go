@@ -8,7 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/newtopic"
 )
 
-// sizeFields returns the fields that [request.newSize] reads.
+// sizeFields returns the fields that [request.newSize] reads. The dialogs for new queues and for new relay topics both create topics,
+// and share this file.
 func sizeFields() []field {
 	return []field{
 		{Name: "partitions", Label: "Partitions of each new topic", Type: "number", Example: "Default"},
@@ -21,6 +22,7 @@ func errSetTwice(setting string) error {
 	return errForm("The other settings have %s, which a field above sets already.", quote(setting))
 }
 
+// newStepSheet returns the table in which a preview lists the steps of a creation.
 func newStepSheet() sheet { return newSheet("Step", "Name", "Value") }
 
 // addNewTopics adds a row for each topic to a sheet from newStepSheet.

@@ -56,7 +56,7 @@ type logDir struct {
 	Total    int64 // the size of its file system
 	Free     int64
 	Error    string
-	Scrub    *replicastatus.Directory // nil if the broker does not report it
+	Scrub    *replicastatus.Directory // how far the broker has checked the directory for damage; nil if it does not report that
 }
 
 // Used returns how much of the file system is used, by logs and by other things.

@@ -71,7 +71,8 @@ func readBroker(ctx context.Context, client *kgo.Client, id int32, sizes *topicS
 	if s.refusal == nil {
 		s.dirs = sizes.add(id, resp.Dirs)
 	}
-	// Ignore the error of AskWaits, because the page Problems reports a broker that is too slow to answer.
+	// Ask which partitions wait for absent replicas. Ignore the error, because the page Problems reports a broker that is too slow to
+	// answer.
 	s.waits, _ = admin.AskWaits(ctx, client, []int32{id}, admin.WaitsPatience)
 	findings := admin.Reports[diagnose.Findings](ctx, client, []int32{id}, report.Query{Kind: report.Problems})[0].Report
 	s.zooKeeperNotes = zooKeeperNotes(findings)

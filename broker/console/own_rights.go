@@ -11,6 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
+// resource is something that ACLs protect.
 type resource struct {
 	kind acl.ResourceType
 	name string

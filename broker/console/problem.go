@@ -14,6 +14,7 @@ import (
 	adminexplain "github.com/gracchus-mq/gracchus/admin/explain"
 )
 
+// problem is an error page. Handlers return it as an error.
 type problem struct {
 	status  int
 	title   string
@@ -33,7 +34,7 @@ func asProblem(err error) problem {
 	if p, ok := errors.AsType[problem](err); ok {
 		return p
 	}
-	status := http.StatusBadGateway
+	status := http.StatusBadGateway // the console is a client of the cluster, so other errors come from there
 	if admin.IsDenial(err) {
 		status = http.StatusForbidden
 	}

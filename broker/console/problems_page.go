@@ -13,7 +13,7 @@ import (
 type diagnosis struct {
 	Problems  []diagnose.Problem
 	Notes     []string
-	Evictions []string // describes the evictions of brokers that have ended recently
+	Evictions []string // the recent cases in which the other brokers have voted an unresponsive one out
 	// Count is the number of problems. Problems has fewer if one check has found very many.
 	Count int
 	Time  time.Time     // when the diagnosis ended
@@ -69,7 +69,7 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 		VisitLimit: pingLimit,
 		Patience:   responseTimeout, // for each later response
 	})
-	r.memory.sawGroups(found.Groups)
+	r.memory.sawGroups(found.Groups) // lets r.memory estimate how much the next reading needs
 	problems := found.Problems()
 	shown, omissionNotes := diagnose.Shorten(problems)
 	notes := append(uncheckedNotes(found.UnknownFacts), omissionNotes...)

@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
-// holdups sums up, over all partitions, what slows a queue down. It returns pairs of a label and a value for the queue's page,
-// and leaves out what is zero.
+// holdups sums up, over all partitions, what slows a queue down. It returns pairs of a label and a value for the queue's page, and
+// leaves out what is zero. A worker has a lock on each job that it works on.
 func holdups(q *diagnose.Queue, now time.Time) (facts []queueRule) {
 	var (
 		waitingForKey int64 // jobs that wait for an earlier job with the same key

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-const recentTime = 15 * time.Minute
+const recentTime = 15 * time.Minute // how long a value is kept
 
 // recent keeps values from one HTTP request for a later one, by id. For example, it keeps the preview of an action until the
 // user confirms it. Only the login session that has added a value gets it. It is safe for concurrent use.

@@ -17,11 +17,12 @@ type page struct {
 	title        string
 	scripts      []string // files in static/
 	content      templ.Component
-	actions      []linkView
+	actions      []linkView // the links to actions
 	tabs         []linkView // the links to other pages about the same thing; if nil, they follow from the URL
 	neverReloads bool
 }
 
+// frame has the data for frame.templ.
 type frame struct {
 	page
 	visitor

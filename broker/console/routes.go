@@ -86,9 +86,9 @@ type request struct {
 	response http.ResponseWriter
 	layout   *layout
 	actions  *actions
-	rights   *ownRights
+	rights   *ownRights // what the user may do
 	local    localSettings
-	memory   *memoryBudget
+	memory   *memoryBudget // limits the memory of all readings
 	visitor  visitor
 	session  *session
 	client   *kgo.Client // is connected as this user; valid until the handler returns

@@ -9,6 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/topicrules"
 )
 
+// rulesPage lists the rules with which an operator restricts the names and settings of topics, or protects topics from deletion.
 type rulesPage struct {
 	NamePattern string
 	Rules       []*topicrules.Rule // those of the current page
@@ -48,8 +49,8 @@ func (r *request) rules() (admin.Rules, error) {
 
 // topicRules is the part of a topic's page about rules. It is empty if the user may not read them.
 type topicRules struct {
-	Covering  []*topicrules.Rule
-	Protector *topicrules.Rule
+	Covering  []*topicrules.Rule // the rules that apply to the topic
+	Protector *topicrules.Rule   // the rule that protects it from deletion, or nil
 }
 
 // topicRules returns the rules of a topic, or a note that says why they are missing.

@@ -19,7 +19,7 @@ type securityPage struct {
 	Noun    string // what one row is, such as "ACL"
 	Missing string // why there is no list
 	Aside   string // a remark that is shown with the list
-	List    *list
+	List    *list  // nil until the rows of the current page are selected
 	Sheet   sheet
 }
 

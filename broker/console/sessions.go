@@ -34,8 +34,8 @@ type session struct {
 	diagnosis   diagnoses
 
 	// Guarded by sessions.mu.
-	open     *kgo.Client
-	inUse    int // number of requests that use that client
+	open     *kgo.Client // the open client, or nil
+	inUse    int         // number of requests that use that client
 	lastUsed time.Time
 	ended    bool
 }

@@ -9,8 +9,7 @@ import (
 
 // A task of a streams group is "moving" while its owners differ from those in the target assignment.
 
-// streamsOverview has the numbers and the instances of a streams group. An instance is a process of the application, whose
-// threads are the group's members.
+// streamsOverview has the numbers and the instances of a streams group.
 type streamsOverview struct {
 	admin.Group
 	Lag           lagSum
@@ -24,7 +23,7 @@ type streamsOverview struct {
 type instanceRow struct {
 	ProcessID, Endpoint, Host string
 	Members                   int
-	Behind                    bool // one of its members is behind, see [streamsGroup.isBehind]
+	Behind                    bool // one of its members has not reached the epoch of the target assignment
 	Active, Standby           taskNames
 	Moving                    int    // the tasks that come, go, or change their member or role
 	Lag                       lagSum // the lag of its active tasks

@@ -18,7 +18,7 @@ type streamsMemberRow struct {
 	ID, Client      string
 	Instance        linkView
 	Epoch           int32
-	Behind          bool
+	Behind          bool // it has not reached the epoch of the target assignment
 	Active, Standby taskNames
 }
 

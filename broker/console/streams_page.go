@@ -20,6 +20,7 @@ const (
 	partitionsTab = "partitions"
 )
 
+// streamsPage is what is shown above each tab of a streams group.
 type streamsPage struct {
 	Problems []diagnose.Problem
 	Notes    []string

@@ -8,7 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
-// task is a task of a streams group with the lag of its partitions.
+// task is a task of a streams group with the lag of its partitions. It reads the same partition of each of its input topics. A member
+// owns it in one of two roles, active or standby.
 type task struct {
 	*admin.TaskOwners
 	lag lagSum

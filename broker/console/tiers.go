@@ -9,7 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
-// tiers says where the records of a tiered topic are.
+// tiers says where the records of a topic with tiered storage are: on the brokers' disks, or in the remote store.
 type tiers struct {
 	diagnose.TieredTopic
 	Sum      diagnose.TierTotal

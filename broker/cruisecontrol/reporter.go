@@ -84,7 +84,7 @@ func (r *Reporter) send(ctx context.Context, records []*kgo.Record) {
 	}
 	err := r.cfg.Client.ProduceSync(limited, records...).FirstErr()
 	switch {
-	case ctx.Err() != nil:
+	case ctx.Err() != nil: // the Reporter is stopping, which is no failure to log
 	case err != nil && !r.failed:
 		r.cfg.Logger.Warn("cannot send metrics to Cruise Control", "topic", r.cfg.Settings.Topic, "err", err)
 	case err == nil && r.failed:

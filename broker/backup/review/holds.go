@@ -46,6 +46,7 @@ func (s *State) waitsWithoutLog(tp protocol.TopicPartition) bool {
 		return false
 	}
 	reports := s.Reports[tp.Topic]
+	// Any broker that misses its log has listed all of the partition's replicas. Each of them must have reported its log as missing.
 	var replicas []int32
 	for _, r := range reports {
 		if replicas = r.Missing[tp.Partition]; len(replicas) > 0 {

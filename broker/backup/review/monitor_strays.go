@@ -26,7 +26,7 @@ func (m *Monitor) isReportedStray(tp protocol.TopicPartition) bool {
 // removed, and leaderEpoch is the partition's current epoch. If the restore lies between the two, the follower has records from before
 // the restore that its leader lacks. The follower's log is a stray log from then on.
 func (m *Monitor) CheckTruncation(tp protocol.TopicPartition, recordEpoch, leaderEpoch int32) error {
-	// A restore raises all leader epochs by at least EpochMargin. Elections alone do not get near half of that.
+	// A restore raises all leader epochs by at least EpochMargin (a million). Elections alone do not get near half of that.
 	restoreLiesBetween := int64(leaderEpoch)-int64(recordEpoch) >= EpochMargin/2
 	if !m.state.Load().Exists() || !restoreLiesBetween {
 		return nil

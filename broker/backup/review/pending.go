@@ -64,6 +64,8 @@ func (s *State) pendingMissingLogs(topic string) []diagnose.PendingTopic {
 	return []diagnose.PendingTopic{{Topic: topic, Kind: diagnose.MissingLogs, Detail: detail}}
 }
 
+// pendingSettings returns the settings that the operator must confirm: those of a relay topic, those of the topic's queues, and those
+// that would delete records.
 func (s *State) pendingSettings(topic string) (all []diagnose.PendingTopic) {
 	t := s.Topics[topic]
 	add := func(kind diagnose.PendingKind, detail string) {

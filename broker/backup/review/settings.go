@@ -14,7 +14,7 @@ import (
 // settingsPresence says which relay topics and queues have settings now. The review does not show that, because the operator
 // changes settings with ordinary requests, which do not update the review.
 type settingsPresence struct {
-	relays map[string]bool // for each lost relay topic, whether it has relay settings again
+	relays map[string]bool // for each relay topic whose settings the backup lacks (RelayLost), whether it has them again
 	queues map[string]bool // the groups that have settings; the key is queueName(group), which cuts a long name to fit a znode
 }
 
@@ -22,7 +22,7 @@ func (p settingsPresence) equal(other settingsPresence) bool {
 	return maps.Equal(p.relays, other.relays) && maps.Equal(p.queues, other.queues)
 }
 
-// readSettingsPresence reads from ZooKeeper which settings are present. It reads nothing if no relay topic is lost and no queue
+// readSettingsPresence reads from ZooKeeper which settings are present. It reads nothing if no topic is marked RelayLost and no queue
 // waits for a confirmation. The watch w, which may be nil, fires when a group gets or loses its settings.
 func readSettingsPresence(ctx context.Context, zk *session.Client, topics map[string]Topic, w *session.Watch) (settingsPresence, error) {
 	p := settingsPresence{relays: map[string]bool{}, queues: map[string]bool{}}

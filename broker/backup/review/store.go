@@ -26,6 +26,7 @@ func readChanged(ctx context.Context, zk *session.Client, known *State, w *sessi
 	if err != nil {
 		return nil, err
 	}
+	// The operator may give topics and queues their lost settings again. That does not write Path, so always read which have settings.
 	hasSettings, err := readSettingsPresence(ctx, zk, stored.Topics, w)
 	if err != nil {
 		return nil, err

@@ -36,7 +36,7 @@ func (g *group) fillUpTo(end int) *series {
 	if s == nil {
 		s = newSeries(unknownPoint, highest)
 	}
-	s.addRange(g.since, end, g.lag)
+	s.addRange(g.since, end, g.lag) // adds g.lag as each sample from g.since to end-1
 	return s
 }
 

@@ -4,12 +4,17 @@
 // fixed size keeps the points of three plots: the last 20 minutes, 2 hours and 24 hours.
 //
 // Topics without traffic have no series. 10,000 busy topics take about 15 MB. A group gets its series when its lag first changes,
-// and a sample costs it nothing while the lag stays the same. ¶ The package uses these words: • Samples are numbered from 0.
-// History.sampleCount is the number of the next one. • A quantity is one measured value, such as the bytes per second that
-// arrive. A series has one or more. • A [Span] is the period of a plot. For each quantity and span, a series has a ring buffer of
-// 120 points (pointsPerSpan). • A point is a value in 16 bits. A step is the time that it covers: 1, 6 or 72 samples
-// (samplesPerStep). • A slot is the running number of a point in its span. For example, the samples 12 to 17 form slot 2 of
-// Hours. A ring buffer keeps a slot at the index slot%pointsPerSpan.
+// and a sample costs it nothing while the lag stays the same.
+//
+// # Words
+//
+//   - Samples are numbered from 0. History.sampleCount is the number of the next one.
+//   - A quantity is one measured value, such as the bytes per second that arrive. A series has one or more.
+//   - A [Span] is the period of a plot. For each quantity and span, a series has a ring buffer of 120 points (pointsPerSpan).
+//   - A point is a value in 16 bits. A step is the time that it covers: 1, 6 or 72 samples (samplesPerStep).
+//   - A slot is the running number of a point in its span. For example, the samples 12 to 17 form slot 2 of Hours. A ring buffer
+//     keeps a slot at the index slot%pointsPerSpan.
+//   - A queue is a share group, and its workers are its members.
 package history
 
 import (

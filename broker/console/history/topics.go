@@ -45,7 +45,7 @@ func (t *topic) updateCounters(in, out int64, elapsedSeconds float64) (inRate, o
 func (t *topic) addSample(number int, inRate, outRate float64) {
 	t.seenInSample = number
 	if t.series == nil && inRate+outRate > 0 {
-		t.series = newSeries(0, topicAggregators...)
+		t.series = newSeries(0, topicAggregators...) // all earlier points are 0
 	}
 	if t.series != nil {
 		t.series.add(number, inRate, outRate)

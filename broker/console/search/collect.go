@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// merge takes the messages of all partitions in the order of their time.
+// merge moves the readers' messages to the page in the order of their time, until it has limit messages or the time is over.
 func (p *Page) merge(ctx context.Context, readers []*reader, limit int, until time.Time) error {
 	for len(p.Messages) < limit {
 		var best *reader

@@ -6,4 +6,8 @@
 //
 // Memory and time are bounded. A search reads a few MiB at a time and copies only the beginning of long
 // keys and values. When its time is over, it returns the offsets that it has reached, and the next search goes on from there.
+//
+// A search has one reader for each partition, whose log reaches from the offset low to below high. The reader's method fill fetches
+// the next part of the log, and queues the matching messages in its field ready. A position lies between two offsets: from position
+// n, a forward reader goes on with offset n, and a backward one with n-1.
 package search

@@ -24,7 +24,7 @@ func (t *Topic) Each(
 		return err
 	}
 	keep := func(r *records.Record) bool {
-		f.undecoded = nil
+		f.undecoded = nil // f.matches stores a decoding error there
 		matches := f.matches(newRaw(r, t.Decoder))
 		if !matches && f.undecoded != nil {
 			undecoded(r.Partition, r.Offset, f.undecoded)

@@ -9,9 +9,9 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/records"
 )
 
-// reader reads the messages of one partition, from older to newer ones or backward. The caller first calls seek. It then calls
-// fill, which appends the next messages that match the filter to r.ready, and take, which removes them one by one. The messages
-// are shortened to what a row of a list shows (previewSelection). Start.Positions explains positions.
+// reader reads the messages of one partition, from older to newer ones or backward. The caller first calls seek. It then calls fill,
+// which appends the next messages that match the filter to r.ready, and take, which removes them one by one. The messages are shortened
+// to what a row of a list shows (previewSelection).
 type reader struct {
 	partition int32
 	// read reads a part of the log from an offset on, see [records.Topic.Fetch]. fetchLogStart returns the first offset of

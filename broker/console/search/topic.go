@@ -58,7 +58,7 @@ func (t *Topic) Message(ctx context.Context, partition int32, offset int64, sele
 		var found []Message
 		at, err = c.Walk(at, math.MaxInt64, func(r *records.Record) bool {
 			found = append(found, newRaw(r, t.Decoder).message(&selection))
-			return false
+			return false // stop after the first record
 		})
 		if err != nil {
 			return Message{}, err
