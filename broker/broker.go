@@ -8,8 +8,16 @@
 // of a Kafka broker and hand them back, and Kafka's and ZooKeeper's tools work.
 //
 // The type parts holds the components. Its methods in the files start_*.go are the steps of the start, and parts.go has their
-// order. Packages mirror, share, relay, tiering and cluster/failover define the words of their subjects, and package
-// backup/review those of a restore.
+// order. The steps often use these fields:
+//
+//   - cfg is the configuration at the start, and settings the current one. configs applies its changes.
+//   - sizes derives limits from the host's memory and processors. budgets monitors how much of each limit is in use.
+//   - view is the cluster's metadata, as the controller has sent it. peers connects to the other brokers.
+//   - failover probes the other brokers, and evicts a failed one from the cluster sooner than ZooKeeper would.
+//   - review protects records after a restore from a backup, whose metadata may be older than the logs, until the operator decides.
+//
+// A queue is a share group. A relay topic forwards its records to other topics. The roles of a broker say which partitions it leads
+// or follows. The console is the broker's web interface.
 package broker
 
 import (

@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/web"
 )
 
+// diagnosis returns what only this broker knows about itself, for gracchus doctor and the console.
 func (p *parts) diagnosis() diagnose.Local {
 	l := diagnose.Local{
 		Broker:    p.id,
@@ -36,11 +37,11 @@ func (p *parts) diagnosis() diagnose.Local {
 	}
 	l.Damage = append(p.store.Damage.Current(), p.store.Damage.Ended()...)
 	l.Scrubbed = p.store.Scrubber.Directories()
-	l.SetAside = reporter.SetAsideOf(p.store.Directories.AsideFiles())
+	l.SetAside = reporter.SetAsideOf(p.store.Directories.AsideFiles()) // files with the records that truncations have removed
 	l.Budgets = p.budgets.Recent()
 	l.Failover = reporter.FailoverOf(p.failover.Status())
-	l.Logins = p.logins.Failures()
-	l.Store = reporter.StoreOf(p.settings.Broker().Remote)
+	l.Logins = p.logins.Failures()                         // the brokers at which this one cannot authenticate
+	l.Store = reporter.StoreOf(p.settings.Broker().Remote) // the remote store of tiered storage
 	for _, log := range p.replicas.Roles.RefusedLogs() {
 		l.RefusedLogs = append(l.RefusedLogs, diagnose.RefusedLog(log))
 	}

@@ -2,6 +2,7 @@ package broker
 
 import "github.com/gracchus-mq/gracchus/broker/internal/inspect"
 
+// init lets the simulator, which tests whole clusters, reach the components of a broker.
 func init() {
 	inspect.PartsOf = func(b any) inspect.Parts { return b.(*Broker).parts.inspect() }
 	inspect.AfterPhase = func(b any, phase string, do func()) error { return b.(*Broker).lifecycle.AfterPhase(phase, do) }
@@ -34,7 +35,7 @@ func (p *parts) inspect() inspect.Parts {
 		Mirrors:        p.mirrors,
 		ConsoleConfig:  p.consoleConfig,
 		Diagnosis:      p.diagnosis,
-		YieldsElection: func() string { return p.candidacy.yieldsElection() }, // the candidacy is built later
+		YieldsElection: func() string { return p.candidacy.yieldsElection() }, // a closure, because p.candidacy is set later
 	}
 	if p.authorizer != nil {
 		shown.ACLs = p.authorizer.acls

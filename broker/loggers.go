@@ -31,8 +31,8 @@ const (
 // newLevels returns the loggers of a broker. The request logger starts at level Warn whatever the general level is,
 // because a line for every request would hide the rest of the log.
 func newLevels(base slog.Handler) *loglevel.Levels {
-	l := loglevel.New(openfiles.LimitLog(base))
-	l.Logger(requestLogger) // creates the logger, because Set changes only existing ones
+	l := loglevel.New(openfiles.LimitLog(base)) // LimitLog keeps "too many open files" from flooding the log
+	l.Logger(requestLogger)                     // creates the logger, because Set changes only existing ones
 	l.Set(requestLogger, slog.LevelWarn)
 	return l
 }

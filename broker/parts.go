@@ -88,7 +88,7 @@ type parts struct {
 	clusterID    string
 	registration *zookeeper.Registration
 	features     *zookeeper.Features
-	generations  *zookeeper.Generations   // nil if the broker is alone
+	generations  *zookeeper.Generations   // detects log directories that were replaced by older copies; nil if the broker is alone
 	dirFailures  *zookeeper.DirFailures   // tells the controller of failed log directories
 	exposure     *zookeeper.ExposureCheck // warns if everybody can change the data in ZooKeeper
 	configs      *configs.Applier

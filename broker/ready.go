@@ -15,14 +15,14 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// Testcontainers and similar tools wait until a container prints a certain text of Kafka's log. Then they let clients connect.
-// Gracchus prints each text at the moment for which the tools take it.
+// Testcontainers and similar tools wait until a container prints a certain text of Kafka's log. Then they let clients connect. Gracchus
+// prints each text when the event that the tools infer from it has happened.
 const (
 	// The broker serves clients. The argument is its id.
 	whenReady = "for tools that wait for Kafka: [KafkaServer id=%d] started, Kafka Server started, Transitioning from RECOVERY to RUNNING"
-	// Rust's module for Confluent's image takes this text as the moment to change advertised.listeners with kafka-configs.
+	// When Rust's Testcontainers module for Confluent's image sees this text, it changes advertised.listeners with kafka-configs.
 	whenConfigurable = "Creating new log file"
-	// That module does not wait for kafka-configs. It takes this text as the moment at which clients get the new addresses.
+	// That module does not wait for kafka-configs. It waits for this text, and then assumes that clients get the new addresses.
 	whenAdvertised = "for tools that wait for Kafka to advertise new addresses: Checking need to trigger auto leader balancing"
 )
 

@@ -67,7 +67,7 @@ func RunWith(ctx context.Context, settings *config.Settings, report config.Repor
 	announcing, stopAnnouncing := context.WithCancel(ctx)
 	defer stopAnnouncing()
 	b.announceReady(announcing, report, logger)
-	endStartupTuning()
+	endStartupTuning() // the garbage collector now gets its settings for a running broker
 	if options.Ready != nil {
 		options.Ready(b)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
+// authorizer has what the broker needs to enforce ACLs.
 type authorizer struct {
 	acls    *acls.Store
 	session *session.Client // only if the ACLs are in a ZooKeeper of their own
@@ -26,7 +27,7 @@ func (p *parts) openAudit(context.Context) (err error) {
 	p.audit, err = audit.Open(audit.Config{
 		File:     cfg.AuditFile,
 		MaxBytes: cfg.AuditMaxBytes,
-		// Earlier releases did not open the file in this case, so a wrong path must not stop an upgrade.
+		// Without an authorizer and console actions, earlier releases did not open the file. So a wrong path must not stop an upgrade.
 		IsFileOptional: !cfg.Enabled && !p.cfg.Web.ConsoleActions,
 		Allowed:        cfg.AuditAllowed,
 		BrokerLog:      p.levels.Logger(authorizerLogger),

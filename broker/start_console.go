@@ -23,7 +23,8 @@ func (p *parts) startConsole(context.Context) error {
 	cfg.IsFromOwnHost = p.web.IsFromOwnHost
 	webSettings := p.settings.Broker().Web
 	cfg.Actions = webSettings.ConsoleActions
-	// For an action without a login, the browser must address the console by one of these names, as localhost, or by an IP address.
+	// An action is a change of the cluster through the console. For an action without a login, the browser must address the console by
+	// one of these names, as localhost, or by an IP address.
 	cfg.ActionHosts = append([]string{webSettings.Host}, webSettings.Hosts...)
 	var err error
 	if cfg.Schemas, err = schemas.New(p.cfg.SchemaRegistry); err != nil {

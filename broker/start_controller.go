@@ -59,7 +59,7 @@ func (c *candidacy) yieldsElection() string {
 	partitions := c.view.Snapshot().PartitionCount()
 	most := c.sizes.ControllerPartitions()
 	switch {
-	case c.failover.Yields():
+	case c.failover.Yields(): // it cannot reach some other brokers
 		return "it has broken links"
 	case partitions > most:
 		c.shortages.CountRefusal()

@@ -13,6 +13,7 @@ import (
 // buildCoordinators builds the coordinators. From then on they learn which partitions of their topics
 // this broker leads.
 func (p *parts) buildCoordinators(context.Context) (err error) {
+	// Transactions must know which topics have flush.messages=1. flushedTopics caches that until a configuration changes.
 	flushedTopics := coordinators.NewFlushedTopics(p.view, p.configs.SyncsEachRecord)
 	p.configs.OnTopicChange(flushedTopics.Forget)
 	p.configs.OnBrokerChange(flushedTopics.ForgetAll)

@@ -46,6 +46,7 @@ func (p *parts) startCruiseControl(context.Context) error {
 	return nil
 }
 
+// dialAddress connects to the broker that has this address on the inter-broker listener.
 func dialAddress(ctx context.Context, peers *peer.Pool, view *cluster.View, interBroker, address string) (net.Conn, error) {
 	for _, b := range view.Snapshot().Brokers() {
 		if e, ok := b.Endpoint(interBroker); ok && e.Address() == address {

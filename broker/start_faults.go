@@ -8,6 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/faults"
 )
 
+// startFaults reads the faults that tests have ordered, such as lost responses, if the settings allow any.
 func (p *parts) startFaults(ctx context.Context) error {
 	if !p.cfg.AllowsFaults {
 		return nil

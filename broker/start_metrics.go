@@ -12,6 +12,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
+// addMetrics registers the functions that write the components' metrics at each scrape. A loss of a group or a queue is a record that
+// was deleted before it was read.
 func (p *parts) addMetrics(context.Context) error {
 	lags := &lag.Metrics{Reporter: p.lags}
 	queues := &lag.QueueMetrics{Reporter: p.queues}

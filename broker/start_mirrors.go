@@ -9,7 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
-// The manager tracks at once which partitions this broker leads. startMirrors starts its work later.
+// newMirrors builds the manager of mirrors, which tracks at once which partitions this broker leads. startMirrors starts its work
+// later.
 func newMirrors(p *parts) *mirror.Manager {
 	var store *acls.Store // nil if the broker has no ACLs
 	if p.authorizer != nil {
@@ -43,7 +44,7 @@ func newMirrors(p *parts) *mirror.Manager {
 	return m
 }
 
-// upgradeMirrors keeps the meaning of the mirrors that an earlier release has stored.
+// upgradeMirrors marks the mirrors that an earlier release has stored, so that they keep behaving as they did.
 func (p *parts) upgradeMirrors(ctx context.Context) error {
 	return mirror.UpgradeRules(ctx, p.zk, p.store.Directories, p.levels.Logger(mirrorLogger))
 }
@@ -61,11 +62,12 @@ func oldProducerIDLimit(settings *config.Settings) func() int64 {
 	return func() int64 { return mirrorconfig.OldProducerIDBound(settings.Broker().Mirrors) }
 }
 
-// storeLostTails is replica.Config.StoreLostTails. Elections can need it before the mirrors have started.
+// storeLostTails records that copies may have lost their last records in an election, so that the mirror copies those again. It uses no
+// manager, because elections can need it before the mirrors have started.
 func (p *parts) storeLostTails(ctx context.Context, losses []replicastatus.Loss) error {
 	if err := mirror.StoreLostTails(ctx, p.zk.Configs, losses); err != nil {
 		return err
 	}
-	p.configs.Watcher().CatchUp(ctx)
+	p.configs.Watcher().CatchUp(ctx) // the losses are stored in a topic setting, which the logs must get
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/relay"
 )
 
+// startRelay starts the forwarding, with one worker for each partition of a relay topic that this broker leads.
 func (p *parts) startRelay(ctx context.Context) (err error) {
 	p.relay, err = relay.New(relay.Config{
 		BrokerID:          p.id,

@@ -6,8 +6,9 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/backup/review"
 )
 
-// startReview starts the review that follows the restore of a backup. The hooks apply the operator's decisions while the broker
-// runs.
+// startReview starts the review that follows the restore of a backup. Until the operator has decided about a topic, the review suspends
+// its retention and unclean elections, and keeps stray logs: those that the backup does not know. The hooks apply the decisions while
+// the broker runs.
 func (p *parts) startReview(context.Context) error {
 	p.zkConnection.OnSession(p.review.OnSession)
 	p.configs.OnTopicChange(p.review.OnTopicChange)

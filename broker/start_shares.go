@@ -11,6 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/share"
 )
 
+// buildShares builds the component that delivers records to share groups. sender writes their dead letters.
 func (p *parts) buildShares(context.Context) (err error) {
 	groups := p.configs.Groups()
 	sender := &replicaproduce.Sender{
@@ -38,7 +39,8 @@ func (p *parts) buildShares(context.Context) (err error) {
 		Store:          p.coordinators.ShareClient,
 		GroupsWith:     groups.Watcher.GroupsWith,
 		DescribeGroups: share.GroupClient{View: p.view, Sender: p.peers}.Describe,
-		// A claim asks the other brokers to give a member no records for a while.
+		// To test whether a record crashes a member, a broker gives the member only that record. It first sends a claim, which asks the
+		// other brokers to give the member no records for a while.
 		SendClaim: share.GroupClient{View: p.view, Sender: p.peers}.Claim,
 		// All brokers can store large states of share-partitions from level 1 of this feature on.
 		LargeStates: func() bool { return p.features.Finalized().Levels[feature.Queue] >= 1 },

@@ -46,6 +46,7 @@ func (p *parts) openDirectories(context.Context) (err error) {
 	return nil
 }
 
+// startLosses opens the store of the reports about lost records, and begins to count them.
 func (p *parts) startLosses(ctx context.Context) error {
 	p.losses = losses.New(p.zk, p.logger)
 	p.lossCounter = losses.NewCounter(p.losses)

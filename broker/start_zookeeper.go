@@ -16,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
+// startZooKeeper starts the embedded ZooKeeper, unless another one is configured.
 func (p *parts) startZooKeeper(ctx context.Context) error {
 	p.zkConnection = zookeeper.NewConnection(zookeeper.Config{
 		Settings:      p.cfg.ZooKeeper,
@@ -104,7 +105,9 @@ func (p *parts) startFeatures(ctx context.Context) error {
 	return p.features.Start(ctx)
 }
 
-// openGenerations prepares the check for log directories that were set back. A broker that is alone has its ZooKeeper in them.
+// openGenerations prepares the check for log directories that were replaced by an older copy, such as a disk snapshot. It compares a
+// counter in each directory, its generation, with one in ZooKeeper. A broker that no other can join skips it, because its ZooKeeper is
+// in the same directories.
 func (p *parts) openGenerations(ctx context.Context) (err error) {
 	if !p.zkConnection.IsAlone() {
 		p.generations, err = zookeeper.OpenGenerations(ctx, p.zk.Brokers, p.id, p.store, p.logger)
@@ -128,7 +131,7 @@ func (p *parts) register(ctx context.Context) error {
 		EmptyRack:       p.cfg.EmptyRack,
 		JMXPort:         -1, // none
 		Features:        zookeeper.SupportedFeatures(),
-		MetadataInParts: true, // the controller may split the partitions' states over several UpdateMetadata requests
-		LogsInDoubt:     p.store.Doubts.MayExist(),
+		MetadataInParts: true,                      // the controller may split the partitions' states over several UpdateMetadata requests
+		LogsInDoubt:     p.store.Doubts.MayExist(), // some logs may have lost records
 	})
 }

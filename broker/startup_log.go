@@ -9,6 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/release"
 )
 
+// logReport logs what is wrong or surprising in the configuration.
 func logReport(logger *slog.Logger, r config.Report) {
 	if len(r.Unknown) > 0 {
 		logger.Warn("unknown properties are ignored", "names", strings.Join(r.Unknown, " "))

@@ -4,7 +4,7 @@
 //
 // Schemas and records are untrusted, and the package runs inside the broker. A few bytes of input can make a library allocate
 // gigabytes. Each format therefore estimates the work of its library before it calls the library, and refuses what exceeds a
-// limit.
+// limit. For JSON Schema, a survey does that: it walks a record with its schema, and counts the library's work in steps.
 //
 // Registries accept schemas that break rules of their format. The package uses such a schema anyway. If its fault makes a
 // record unreadable, the error of that record names the schema.

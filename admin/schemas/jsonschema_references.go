@@ -42,6 +42,7 @@ func draftOf(document any, otherwise draft) draft {
 	return otherwise
 }
 
+// subschema is a part of a document, with the draft that applies to it.
 type subschema struct {
 	value any
 	draft draft

@@ -8,8 +8,9 @@ import (
 	"github.com/google/jsonschema-go/jsonschema"
 )
 
-// This file counts the steps that a survey spends on reading whole values. A schemaVisit embeds the survey, and adds the current
-// schema. Its errorSize is the length of the error text that the library might build, also in steps.
+// This file counts the steps that a survey spends on reading whole values. A step is about the work for one value, or for stepBytes of
+// text. A schemaVisit embeds the survey, and adds the current schema. Its errorSize is the length of the error text that the library
+// might build, also in steps.
 
 // countValueKeywords counts the work for the keywords that make the library read a whole value, such as enum. Their errors quote
 // the value and the keyword's argument.
