@@ -10,7 +10,7 @@ import (
 // their partitions as "postponed". At the end the fetch calls markResultsSent.
 type collector struct {
 	set    *partitionSet
-	lookup lookup
+	lookup lookup // finds a partition on this broker
 	req    *Request
 	// isFullFetch is true if the response must have every partition of the set. An incremental response has only the partitions with
 	// records, errors or changed offsets.

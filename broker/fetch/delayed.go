@@ -17,7 +17,7 @@ type Delayed struct {
 	resume        func() // continues the fetch
 	timer         *time.Timer
 	follower      *followerWaits // for a follower's fetch, the list of that broker's waiting fetches; nil if no list has this fetch
-	workSlots     workSlots
+	workSlots     workSlots      // limits how many fetches of clients with many partitions continue at a time
 	// waitsWithoutSet is true if there was no memory to keep the fetch's partitions, so that collector.set is empty. The fetch waits
 	// in the same way, but lightWaits watches the partitions for it, and calls End when one changes.
 	waitsWithoutSet bool

@@ -7,7 +7,9 @@
 //   - An incremental fetch belongs to a session. Its request and its response have only the partitions that have changed.
 //   - A set (partitionSet) holds the partitions of a fetch, with their offsets. It has a watch for each, which is a subscription
 //     to the partition's changes. Closing a set ends its watches.
-//   - A light wait is the wait of a fetch that has no memory for its set (light.go).
+//   - A collector reads the partitions of a set for one fetch. Each partition is an entry of the set, and is named by its index.
+//   - A light wait is the wait of a fetch that has no memory for its set. The fetch keeps only one bit for each partition, shares its
+//     watches with other such fetches, and gets a response without records when a partition changes (light.go).
 //
 // # Cost
 //

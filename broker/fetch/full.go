@@ -24,7 +24,7 @@ type fullFetch struct {
 func (m *Manager) full(ctx context.Context, req *Request) (Response, *Delayed) {
 	f := &fullFetch{m: m, connection: m.connectionOf(ctx)}
 	set, wasSpare := f.setFor(req)
-	set.recordTopics(req)
+	set.recordTopics(req) // for the report of which client reads which topics
 	budgets := m.budgetsOf(req)
 	// Watching partitions for new records is costly, and pays off only if later fetches use the set again. Otherwise the set
 	// begins to watch only when the fetch has to wait.

@@ -14,7 +14,7 @@ func Limits(settings config.Fetch, sizes sizing.Host) Config {
 		FollowerSessionBytes: sizes.FollowerSessionBytes(),
 		WaitingBytes:         sizes.WaitingFetchBytes(),
 		LightWaitBytes:       sizes.LightWaitBytes(),
-		WorkSlots:            sizes.LargeFetchesAtOnce(),
+		WorkSlots:            sizes.LargeFetchesAtOnce(), // how many large responses of fetches that have waited are built at a time
 	}
 	if settings.MaxSessionsGiven { // the operator has set the limit; Kafka's default for it is ignored
 		limits.ClientSessions = int(settings.MaxSessions)

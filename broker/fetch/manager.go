@@ -136,7 +136,7 @@ func (m *Manager) incremental(ctx context.Context, req *Request) (Response, *Del
 		s.abort()
 		return Response{Err: kerr.FetchSessionIDNotFound}, nil
 	}
-	s.set.recordTopics(req)
+	s.set.recordTopics(req) // for the report of which client reads which topics
 	d := &Delayed{collector: collector{set: s.set, lookup: m.lookup, req: req}}
 	d.buildResponse = func(results []Result, throttled time.Duration) Response {
 		s.release(hasRecords(results))

@@ -14,7 +14,7 @@ type partition interface {
 	// Watch makes the partition notify w of changes, until Unwatch. token is passed back to w, and identifies the partition there.
 	Watch(w replica.Watcher, token uint32, awaited replica.Changes)
 	Unwatch(w replica.Watcher, token uint32)
-	// NoteMiss takes a consumer's read that has failed with kerr.OffsetOutOfRange.
+	// NoteMiss records that a consumer's read has failed with kerr.OffsetOutOfRange.
 	NoteMiss(offset int64, clientID string)
 	// CountSent counts the bytes of a response, for the metrics and the replication throttle.
 	CountSent(bytes int, replicaID int32)

@@ -120,6 +120,7 @@ func (c *collector) findReplica(e *entry) error {
 	return nil
 }
 
+// noResult is the result of a partition that has an error.
 var noResult = replica.ReadResult{
 	HighWatermark:    -1,
 	LastStableOffset: -1,

@@ -69,6 +69,7 @@ func endAll(fetches []*Delayed) {
 	}
 }
 
+// sharedWatch is one partition of a block.
 type sharedWatch struct {
 	block *watchBlock
 	bit   uint64 // 1 << its index in block.watches

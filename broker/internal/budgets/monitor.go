@@ -1,5 +1,8 @@
 // Package budgets collects the usage of a broker's budgets, for the metrics and for the command gracchus doctor. Package
-// internal/sys/budget defines the words of budgets. Package sizing describes each budget, and derives its limit from the host.
+// sizing describes each budget, and derives its limit from the host.
+//
+// A budget limits a resource, such as the memory for requests. A shortage is one occasion on which work has waited, was refused or
+// got less, because a budget was full.
 package budgets
 
 import (

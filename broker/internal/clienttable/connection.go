@@ -21,8 +21,8 @@ type Connection struct {
 	seen               atomic.Int64 // the time of the last request, in Unix seconds
 
 	software, version string
-	settled           bool // see Settle
-	changes           uint8
+	settled           bool   // see Settle
+	changes           uint8  // how often the identity has changed
 	hasDescribed      bool   // see HasDescribedGroup
 	committedTo       uint32 // see HasCommittedTo
 }
@@ -78,6 +78,7 @@ func (c *Connection) Settled() bool { return c.settled }
 // Identify makes a connection part of the application with this identity. The software in the identity is taken from
 // SetSoftware.
 func (t *Table) Identify(c *Connection, id clientstatus.Identity) {
+	// The client chooses these texts, so Cut limits their length.
 	id.User = clientstatus.Cut(id.User)
 	id.ClientID = clientstatus.Cut(id.ClientID)
 	id.Software = c.software

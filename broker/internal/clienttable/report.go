@@ -8,7 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/clientstatus"
 )
 
-// Times are seconds since 1970.
+// Times are seconds since 1970. isRecent reports whether a time is within the period that the table remembers.
 
 // Report returns all applications in no order. It names only the topics for which visible is true. No lock is held
 // during the calls of visible.

@@ -1,6 +1,9 @@
 // Package configs applies the dynamic configurations in ZooKeeper to a running broker: those of topics to
 // the logs, those of users and clients to credentials and quotas, and the broker's own configuration to the parts that
 // subscribe to it. It also keeps the settings of groups.
+//
+// In this package, own has the settings that a topic has of its own. Settings.Broker().Remote is nil if this broker has tiered
+// storage off. A relay topic forwards its records to other topics.
 package configs
 
 import (
@@ -117,7 +120,7 @@ func (a *Applier) OnTopicChange(f func(topic string)) { a.topicApplied.Add(f) }
 
 // topicChanged applies the configuration of a topic to its logs. own has the settings that the topic overrides.
 func (a *Applier) topicChanged(topic string, own map[string]string) {
-	settings := a.effective(topic, own)
+	settings := a.effective(topic, own) // adds the broker's defaults; for a held topic, it also turns off retention and compaction
 	a.cfg.Store.SetTopicConfig(topic, settings)
 	a.topicApplied.Publish(topic)
 	if settings.UncleanLeaderElection {

@@ -18,6 +18,7 @@ import (
 // Serving such a topic would hide them, so that broker refuses it. It does not start if such a topic exists (refuseTiered). If a
 // topic becomes tiered while the broker runs, the broker leaves that topic's partitions alone (updateRefusal).
 
+// addRemoteStore is the advice that ends the messages about refused topics.
 const addRemoteStore = "set gracchus.remote.url, or remote.log.storage.system.enable=true and rsm.config.*, " +
 	"for the store that has the remote segments"
 

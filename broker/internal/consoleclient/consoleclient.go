@@ -28,6 +28,7 @@ type Connector struct {
 	Authentication *listener.Authentication
 }
 
+// access is the kind of listener that the console needs.
 type access int
 
 const (

@@ -8,7 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/txn"
 )
 
-// Answer answers an inquiry of another broker, or of this one.
+// Answer answers an inquiry of another broker, or of this one. With inquiry.Sync, a transaction coordinator is the one who asks: before
+// a commit, these partitions of __consumer_offsets must be synced to disk on all in-sync replicas.
 func (s *Set) Answer(ctx context.Context, inquiry *txn.Inquiry) *txn.Answer {
 	if len(inquiry.Sync) == 0 {
 		return s.Transactions.Answer(ctx, inquiry)

@@ -17,8 +17,9 @@ const (
 	guessLifetime = 30 * time.Second
 )
 
-// FlushedTopics implements txn.FlushedTopics. It caches what it has read, because a broker keeps only the configurations of
-// its own logs.
+// FlushedTopics implements txn.FlushedTopics. A topic is "flushed" if it has flush.messages=1. The transaction coordinator needs to
+// know that, because it then syncs the topic's transactions to disk too. The type caches what it has read, because a broker keeps only
+// the configurations of its own logs.
 type FlushedTopics struct {
 	view *cluster.View
 	read func(ctx context.Context, topic string) (bool, error)

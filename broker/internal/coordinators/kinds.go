@@ -1,6 +1,14 @@
 // Package coordinators registers the coordinators of a broker. This file is the only place that
 // lists them. The broker uses the list to create their internal topics, to answer FindCoordinator,
 // to pass events to them, and to start and stop them.
+//
+// The package also ends the transactions that a loss of records has left open (settler.go). It uses these words:
+//
+//   - A new gap in a partition is unsettled, and the partition is closed: it refuses transactions. Its leader settles the gap by
+//     ending the transactions that were open before it.
+//   - An inquiry is a leader's question to all transaction coordinators, and the findings are their answers together. A verdict says
+//     whether an open transaction commits or aborts. A suspect is a transaction that may have lost records in a gap.
+//   - A loss is a report for the operator about records that may be lost.
 package coordinators
 
 import (
@@ -32,7 +40,8 @@ type Set struct {
 	all     []Coordinator // in the order of kinds
 }
 
-// kinds lists the coordinators in the order of their start. Config.Loads is how many partitions are loaded at a time.
+// kinds lists the coordinators in the order of their start. [Kind] explains the fields. Config.Loads is how many partitions are loaded
+// at a time.
 var kinds = []Kind{{
 	Topic: protocol.ConsumerOffsetsTopic, KeyType: 0, KeyResource: acl.Group,
 	budget: "groups", logger: "kafka.coordinator.group.GroupCoordinator",

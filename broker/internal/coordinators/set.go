@@ -74,7 +74,7 @@ func New(d Deps) (*Set, error) {
 		log := d.Replicas.TopicLog(k.Topic)
 		// A batch that ends a transaction is written even if the disk is full. endsTransaction recognizes such batches.
 		log.EndsTransaction = k.endsTransaction
-		service, err := k.build(s, d, log, d.Logger(k.logger))
+		service, err := k.build(s, d, log, d.Logger(k.logger)) // also stores the coordinator in its own field of s
 		if err != nil {
 			return nil, err
 		}

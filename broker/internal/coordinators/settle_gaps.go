@@ -50,7 +50,7 @@ func (s *settler) addGap(inquiry *txn.Inquiry, t *replica.Transactions) {
 	closedFor := time.Since(s.closedSince(t.TP, t.LeaderEpoch))
 	inquiry.Gaps = append(inquiry.Gaps, txn.PartitionGap{TP: t.TP, ClosedMS: closedFor.Milliseconds(), MayHideSynced: t.Gap.MayHideSynced})
 	for _, producer := range t.Producers {
-		if isInterrupted(t, producer) && !t.Copied[producer.ID] {
+		if isInterrupted(t, producer) && !t.Copied[producer.ID] { // no coordinator here knows a transaction that a mirror has copied
 			inquiry.Open = append(inquiry.Open, openOf(t, producer))
 		}
 	}
@@ -102,7 +102,8 @@ func (s *settler) lossesOf(t *replica.Transactions, endings []ending, suspects [
 			losses = append(losses, s.loss(t, id, producerID, from, t.Gap.To, detail))
 		}
 	}
-	// An abort comes first, because only its report leads to records before the gap.
+	// Only a producer's first report is kept. Aborts come first, because only their reports point to records before the gap. A Whole
+	// verdict means that the gap hides no committed record of the transaction. A Doomed suspect is still open, and must abort.
 	for _, e := range endings {
 		if !e.verdict.Whole && e.verdict.Outcome != txn.Commit {
 			report(e.verdict.ID, e.producer.ID, e.producer.TxnFirstOffset,
@@ -131,7 +132,8 @@ func (s *settler) lossesOf(t *replica.Transactions, endings []ending, suspects [
 	return losses
 }
 
-// lacksMarker reports whether a partition has not got the marker of a commit. In version 1, only the time shows that.
+// lacksMarker reports whether a partition has not got the marker of a commit. In version 1 of the transaction protocol, only the time
+// shows that.
 func (s *settler) lacksMarker(producers map[int64]producerstate.Producer, commit txn.Suspect) bool {
 	producer, isKnown := producers[commit.ProducerID]
 	switch {

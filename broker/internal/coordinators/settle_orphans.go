@@ -12,10 +12,11 @@ import (
 	"github.com/gracchus-mq/gracchus/txn"
 )
 
-// An "orphan" is an open transaction that the transaction log has lost. Its partition does not notice that loss, and may be offline
-// at the time. So a leader asks about each transaction that stays open for settleInterval. It asks again only if a partition of the
-// transaction log has got a new leader epoch, because each gap begins one.
+// An "orphan" is an open transaction that the transaction log has lost. Its partition does not notice that loss, and may be offline at
+// the time. So a leader asks about each transaction that stays open for settleInterval. It asks again only if a partition of the
+// transaction log has got a new leader epoch, because a loss there always comes with a new epoch.
 
+// openKey identifies an open transaction.
 type openKey struct {
 	tp                      protocol.TopicPartition
 	producerID, firstOffset int64
@@ -28,6 +29,7 @@ type watch struct {
 	checkedIn int64
 }
 
+// candidate is an open transaction to ask about.
 type candidate struct {
 	in       *replica.Transactions
 	producer producerstate.Producer
@@ -74,6 +76,8 @@ func (s *settler) updateWatched(partitions []*replica.Transactions, epochs int64
 	now := time.Now()
 	for _, t := range partitions {
 		for _, producer := range t.Producers {
+			// Skip a producer without an open transaction, and one whose transaction a mirror has copied, which no coordinator here
+			// knows.
 			if producer.TxnFirstOffset < 0 || t.Copied[producer.ID] {
 				continue
 			}
@@ -105,7 +109,7 @@ func (s *settler) abortOrphansAmong(ctx context.Context, candidates []candidate,
 		inquiry.Open = append(inquiry.Open, openOf(c.in, c.producer))
 	}
 	f := s.set.Transactions.InquireAll(ctx, &inquiry)
-	allHaveAnswered := f.Incomplete == nil && !f.HasUnknown
+	allHaveAnswered := f.Incomplete == nil && !f.HasUnknown // HasUnknown: a broker does not understand inquiries
 	var endings []ending
 	var losses []replicastatus.Loss
 	for _, c := range candidates {

@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// settleInterval is the time between two looks at the partitions. settleRetry replaces it at first while a gap is unsettled.
+	// settleInterval is the time between two looks, in which the settler goes through all partitions. settleRetry replaces it at first
+	// while a gap is unsettled.
 	settleInterval = 2 * time.Second
 	settleRetry    = 50 * time.Millisecond
 	// maxQuestions bounds the partitions and the open transactions of one inquiry, and so its size. It is large, because
@@ -62,7 +63,7 @@ func (s *settler) start() { s.tasks.Go(s.run) }
 
 func (s *settler) stop() { s.tasks.Stop() }
 
-// roleChanged causes a look at once if a partition begins to wait, or if a coordinator moves here.
+// roleChanged causes a look at once if a partition begins to wait for the settling of a gap, or if a coordinator moves here.
 func (s *settler) roleChanged(e replica.RoleEvent) {
 	p, err := s.deps.Replicas.Partition(e.Partition)
 	// A tiered log gets its gap later, without another event. Until then it refuses all records.

@@ -90,7 +90,7 @@ func (s *Safety) awaitsComparison(e zkmeta.PartitionEntry, inSync map[int32]loge
 	// The leader has given no answer, so judge by the other members of the ISR.
 	for _, other := range inSync {
 		if other.Err == nil && other.Doubt == replicastatus.NoDoubt {
-			return false, true // one member of the ISR with an intact log is enough to end a wait
+			return false, true // this member cannot have lost records, and one such log is enough to end a wait
 		}
 	}
 	return false, false
