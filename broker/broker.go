@@ -16,8 +16,7 @@
 //   - failover probes the other brokers, and evicts a failed one from the cluster sooner than ZooKeeper would.
 //   - review protects records after a restore from a backup, whose metadata may be older than the logs, until the operator decides.
 //
-// A queue is a share group. A relay topic forwards its records to other topics. The roles of a broker say which partitions it leads
-// or follows. The console is the broker's web interface.
+// The roles of a broker say which partitions it leads or follows. The console is the broker's web interface.
 package broker
 
 import (

@@ -12,8 +12,8 @@
 // [Broker] and [Topic] are immutable snapshots of the values that apply. Keep a snapshot for one operation, and
 // get a new one for the next, which then sees dynamic changes.
 //
-// A queue is a share group. A relay topic forwards its records to other topics. The overrides of a topic are its own values. Most
-// properties of an open listener are frozen: a new value is stored, but the old one stays in effect until the listener is opened again.
+// The overrides of a topic are its own values. Most properties of an open listener are frozen: a new value is stored, but the old one
+// stays in effect until the listener is opened again.
 //
 // In the code, given has the properties as the user has written them, and v has the parsed values of all known properties, with their
 // defaults. brokerTable and topicTable describe the known properties. java has the options that Kafka's Java process would get, as from

@@ -40,8 +40,8 @@
 //   - A member's profile is what it has said about itself. Its target is the assignment that it should reach. Its progress is its
 //     epoch, its present items, and those that it has yet to revoke.
 //   - A pattern is a regular expression to which members subscribe. To resolve it is to find the topics that match.
-//   - A queue is a share group. A "job queue" is one that uses Gracchus's settings for work queues, and has an assignor of its own. A
-//     state is what the share coordinator stores for one partition of a share group: its progress there. The group "lists" the
-//     partitions that may have a state, in one of its records.
+//   - A "job queue" is one that uses Gracchus's settings for work queues, and has an assignor of its own. A state is what the share
+//     coordinator stores for one partition of a share group: its progress there. The group "lists" the partitions that may have a
+//     state, in one of its records.
 //   - A job is a piece of the coordinator's work, such as a run of an assignor or a change of states. It is no record of a queue.
 package group

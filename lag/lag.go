@@ -1,8 +1,7 @@
 // Package lag computes the lag of consumer groups and share groups, and counts the records that they lose to retention.
 //
-// A queue is a share group, and its workers are its members. A "check" is a periodic search for records that were deleted before a
-// group has read them. These are the group's "loss". A scrape is one reading of the metrics. The end of a partition is its high
-// watermark.
+// A "check" is a periodic search for records that were deleted before a group has read them. These are the group's "loss". A scrape is
+// one reading of the metrics. The end of a partition is its high watermark.
 package lag
 
 import (

@@ -14,7 +14,6 @@
 //   - A fork is the offset from which a log differs from the source's. A topic is discarding while its logs are truncated there.
 //   - A leader ends the copy of a partition when it stops copying, and aborts the open transactions. Meanwhile the topic is stopping.
 //   - A lost tail is the last records of a copy, which this cluster may have lost, as in a power failure. They are copied again.
-//   - A queue is a share group, and its workers are its members.
 //   - A partition stops following if it is diverged or stale. A diverged one has a fork. A stale one is compacted, and has
 //     missed tombstones or transaction markers.
 //   - A round is one periodic comparison of the two clusters.

@@ -15,8 +15,7 @@
 //     The gap is unsettled until the transaction coordinators have ended the transactions that it may have cut (settle.go).
 //   - A follower objects if its leader tells it to truncate committed records (objection_follower.go).
 //   - Damage is a part of a log's files that fails a check.
-//   - The broker forwards the records of a relay topic to other topics, and keeps the state of that work in the topic's own log. A
-//     queue is a share group.
+//   - The broker forwards the records of a relay topic to other topics, and keeps the state of that work in the topic's own log.
 //
 // # How an append becomes visible
 //

@@ -9,8 +9,7 @@
 //
 // Its words:
 //
-//   - A queue is a share group. A relay topic forwards its records to other topics, its targets. Each route is a setting for one
-//     target.
+//   - Each route of a relay topic is a setting for one target.
 //   - A rule for topics limits the settings of matching topics, or protects them from deletion.
 //   - A plan lists the changes that make the cluster match a file. An export writes the present state as a new file.
 //   - The author is the user who applies a file.

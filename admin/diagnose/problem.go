@@ -6,7 +6,6 @@
 // Its words:
 //
 //   - A [Problem] has two sentences: What is wrong, and what to Do. Its [Check] is its kind.
-//   - A queue is a share group, its records are jobs, and its members are workers. A worker holds a job until it acknowledges it.
 //   - A relay topic forwards its records along routes to target topics. It holds back a timer until it is due, and a half message
 //     until its producer commits it. Its named topics are the targets, the alternate topic (for records without a route), the failed
 //     topic (for those that cannot be forwarded), and the check topic (for checks: requests to decide on a half message).

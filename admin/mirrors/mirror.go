@@ -14,7 +14,7 @@
 //   - A partition has diverged if it has records that the source lacks. Its fork is the first offset at which the logs differ.
 //   - A round is one of the periodic comparisons of this cluster with the source.
 //   - An obstacle is something that a step still waits for. It is lasting if it needs an operator.
-//   - A note is a broker setting in which a mirror keeps state. A queue is a share group.
+//   - A note is a broker setting in which a mirror keeps state.
 //
 // A topic's State (package mirrorconfig) tells its leaders what to do. A partition's State (package mirrorstatus) is what its leader
 // reports.
@@ -45,7 +45,7 @@ type Mirror struct {
 	GroupErrors     []string // why some groups may be missing
 	GroupsListed    int      // how many matching groups the source lists
 	GroupsUnchecked int      // how many of those no coordinator here has compared
-	QueuesHidden    bool     // the source refuses to name the share groups (queues) that have never had a member
+	QueuesHidden    bool     // the source refuses to name the queues that have never had a member
 
 	skipsUnderscoreTopics bool                    // the controller skips topics that begin with "__"; see AddIgnoredTopics
 	selects               func(topic string) bool // the topics to which a command has limited this description; nil means all

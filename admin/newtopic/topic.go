@@ -1,5 +1,5 @@
-// Package newtopic plans and creates the topics that relay topics and queues need. It is a Kafka client. A relay topic forwards its
-// records to other topics, its targets. A queue is a share group, and needs a dead letter topic.
+// Package newtopic plans and creates the topics that relay topics and queues need. It is a Kafka client. A queue needs a dead letter
+// topic.
 package newtopic
 
 import (

@@ -1,5 +1,5 @@
 // Package offsetreset plans new offsets for a group, for the commands and the console, and reads files of offsets. It is a Kafka
-// client. A queue is a share group, and its members are workers.
+// client.
 package offsetreset
 
 import (

@@ -7,8 +7,8 @@ import (
 )
 
 // This file is the walk of a survey. It also runs our extra checks, for keywords that the library gets wrong. A mismatchEffect tells
-// such a check what a mismatch means for the whole record: it is fatal, may pass (as below "anyOf"), or may help (as below "not").
-// Below several keywords, the greatest effect applies.
+// such a check what a mismatch means for the whole record: it is fatal, the record may still be valid (inside "anyOf"), or the mismatch
+// may make it valid (inside "not"). Inside several keywords, the greatest effect applies.
 
 // visit estimates the work of the validation library for one value and one JSON Schema, and spends it from s.stepsLeft. All rates in
 // this file are rough.

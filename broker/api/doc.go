@@ -34,7 +34,6 @@
 //     is a hit. A faultable applies the faults to one request, and is nil if none can apply.
 //   - A describer is a method of auditor. It runs the handler of the same name, and writes the request's changes to the audit log.
 //   - A budget is a limit on memory or on concurrent work. Slots are a semaphore.
-//   - A queue is a share group, and its jobs are its records. A relay topic forwards its records to other topics, its targets.
 //
 // Packages mirror, share, relay and tiering define the other words of their subjects.
 package api

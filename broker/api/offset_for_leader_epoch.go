@@ -19,7 +19,7 @@ import (
 // Gracchus brokers use this API for four more purposes. With special values in LeaderEpoch, they ask any replica for the end of its log
 // (package logend), or ask a leader to hand its leadership over to them. With tagged fields, they send limits or objections. A limit is
 // an offset up to which records may have been committed, and the replica stores it. In an objection, a follower protests against having
-// to truncate its log. If the leader overrules it, the follower truncates. Otherwise it gets an error.
+// to truncate its log. If the leader overrules the objection, the follower truncates. Otherwise the follower gets an error.
 func (h *replicaHandlers) offsetForLeaderEpoch(
 	ctx context.Context, r *server.Request, req *kmsg.OffsetForLeaderEpochRequest, resp *kmsg.OffsetForLeaderEpochResponse,
 ) error {

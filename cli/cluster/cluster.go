@@ -83,8 +83,8 @@ type describedBroker struct {
 	FreeBytes *int64 `json:"freeBytes"`
 }
 
-// describeCluster lists the running brokers, and also those that are down but still have replicas, if only of topics that are
-// being deleted. A broker's sizes are nil if they are unknown.
+// describeCluster lists the running brokers, and also those that are down but still have replicas. Replicas of topics that are being
+// deleted count too. A broker's sizes are nil if they are unknown.
 func describeCluster(ctx context.Context, cmd *cobra.Command, cl moves.Cluster) (Described, error) {
 	progressCtx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
 	s, err := cl.Read(progressCtx)

@@ -13,9 +13,9 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 )
 
-// warnOfLostPriorities warns if the moves would break the priority of a queue (a share group), which delivers the records of one topic
-// before those of another. Each broker applies a priority only among the partitions that it leads, so it works only while the queue's
-// topics have the same leaders.
+// warnOfLostPriorities warns if the moves would break the priority of a queue, which delivers the records of one topic before those of
+// another. Each broker applies a priority only among the partitions that it leads, so it works only while the queue's topics have the
+// same leaders.
 func warnOfLostPriorities(ctx context.Context, cl moves.Cluster, notes io.Writer, all []plan.Move) {
 	// Queues that do not respond in this time are skipped. That is acceptable, because "gracchus doctor" makes the same check.
 	const timeout = 2 * time.Second

@@ -68,8 +68,8 @@ func alterConfigs(ctx context.Context, cl connect.Cluster, r admin.Resource, wri
 	return done, nil
 }
 
-// alterGroup changes the settings of a group. The group may be a queue (a share group), so package queues checks the change, and makes
-// it. wish describes the change.
+// alterGroup changes the settings of a group. The group may be a queue, so package queues checks the change, and makes it. wish
+// describes the change.
 func alterGroup(ctx context.Context, cl connect.Cluster, wish queues.Wish) (outcome, error) {
 	plan, err := queues.PlanChange(ctx, cl.Client.Client, wish)
 	if err != nil {

@@ -113,8 +113,8 @@ func (p *pendingUpdates) takeBrokersAndDeletions() (b updateBatch, due bool) {
 	return b, due
 }
 
-// takeWhileWholeStateIsPending takes the roles that precede the whole state, or else the next part of that state. Roles that are
-// queued later wait, so that clients learn the new leaders soon.
+// takeWhileWholeStateIsPending takes the roles that precede the whole state, or else the next part of that state. Roles that are queued
+// later wait. They would otherwise delay the state from which clients learn the new leaders.
 func (p *pendingUpdates) takeWhileWholeStateIsPending() updateBatch {
 	// A broker that has just registered gets its roles after the state. If it knew only its own partitions, its clients would believe
 	// that the other topics do not exist.

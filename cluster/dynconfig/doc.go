@@ -3,5 +3,5 @@
 // change them, and each broker applies all changes. A broker learns of the changes through its [Watcher].
 //
 // An entity is what a configuration belongs to: a topic, a broker or a client. A client is a user, a client id, a pair of both, or an
-// IP address. It thus has one or two parts, each of which has a name or stands for the default. A queue is a share group.
+// IP address. It thus has one or two parts, each of which has a name or stands for the default.
 package dynconfig

@@ -28,8 +28,9 @@ func (p *Partition) nextDepartures(e Event, next zkmeta.PartitionState) (departu
 	return departures
 }
 
-// isBehind reports whether an absent replica provably has no committed record that the logs of the others lack. Only a replica that
-// had all committed records can prove that. The last records of any other one may belong to a fork that was never committed.
+// isBehind reports whether an absent replica provably has no committed record that the logs of the others lack. The proof must come
+// from the log of another replica that had all committed records. The last records of any other one may belong to a fork that was never
+// committed.
 func (p *Partition) isBehind(absent int32) bool {
 	d, found := p.State.DepartureOf(absent)
 	hasLaterRecord := func(id int32) bool {

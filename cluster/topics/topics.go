@@ -5,9 +5,8 @@
 // It enforces the operator's rules for topics (package topicrules). A rule covers the topics whose names match. It can bound their
 // settings, and protect them from changes that delete records. A "loss" is a text that says how a change would do that.
 //
-// Relay topics, tiered topics and the copies of mirrors need further checks. A relay topic forwards its records to other topics, its
-// targets. The overrides of a topic are the settings in which it differs from the broker's defaults. The view is this broker's metadata
-// cache.
+// Relay topics, tiered topics and the copies of mirrors need further checks. The overrides of a topic are the settings in which it
+// differs from the broker's defaults. The view is this broker's metadata cache.
 package topics
 
 import (

@@ -86,7 +86,7 @@ type Settings struct {
 	FailedTopic    string  // gets the records that cannot be passed on
 	CheckTopic     string  // gets the checks; "" if there is none
 	CheckBackoffMS []int64 // the wait before each check; the last value repeats
-	CheckMax       int     // the most checks of a half message; after the last one, the broker waits once more, and then it expires
+	CheckMax       int     // the most checks of a half message; after the last one, the broker waits once more, and then the half message expires
 	DelayMS        int64   // the delay of a record that names no time itself
 	MaxDelayMS     int64   // the longest delay of a record
 	MaxPending     int64   // the limit of pending records in each partition

@@ -21,7 +21,7 @@ func (p *Producers) forgetMirrored(id int64) {
 	own, _ := p.epochs.latest()
 	lastCopied := mirrorconfig.LastCopiedEpoch(own.epoch)
 	if lastCopied < 0 {
-		return // the topic has never been a copy; its MirrorState only says that another cluster has taken over from it
+		return // the topic has never been a copy; it was a mirror's source, and its MirrorState only records the switch
 	}
 	// If retention has deleted all copied records, copiedEnd is the log start offset.
 	_, copiedEnd := p.epochs.endOffset(lastCopied, p.offsets.end.Load())

@@ -76,7 +76,8 @@ func (r *Retention) advanceStart(offset int64) {
 // above the high watermark. The files are renamed now and removed by PurgeDeleted. If the disk
 // is too full for a new segment, the active one stays for now. That is an error only if no other segment can be removed.
 //
-// A segment whose age cannot be proved stays until its repair, unless it exceeds retention.bytes or is below the start offset.
+// A segment is deleted by age only if its batches confirm that age. So a damaged one stays until its repair, unless it exceeds
+// retention.bytes or is below the start offset.
 //
 // A tiered log has the limits local.retention.bytes and local.retention.ms instead. They remove only segments that are
 // uploaded, and do not move the log start offset.

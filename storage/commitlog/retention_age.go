@@ -14,8 +14,8 @@ import (
 // ageCheck reports whether a segment exceeds the time limit.
 type ageCheck func(*segment) (bool, error)
 
-// proveAges says which segments are due for their age, as their batches confirm. After an error, that holds for the earlier segments.
-// The caller holds no lock.
+// proveAges says which segments are due for their age, as their batches confirm. After an error, the result is still valid for the
+// earlier segments. The caller holds no lock.
 func (r *Retention) proveAges(now time.Time) (map[*segment]bool, error) {
 	limits := r.limits()
 	proven := map[*segment]bool{}

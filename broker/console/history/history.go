@@ -14,7 +14,6 @@
 //   - A point is a value in 16 bits. A step is the time that it covers: 1, 6 or 72 samples (samplesPerStep).
 //   - A slot is the running number of a point in its span. For example, the samples 12 to 17 form slot 2 of Hours. A ring buffer
 //     keeps a slot at the index slot%pointsPerSpan.
-//   - A queue is a share group, and its workers are its members.
 package history
 
 import (

@@ -2,8 +2,8 @@
 // the logs, those of users and clients to credentials and quotas, and the broker's own configuration to the parts that
 // subscribe to it. It also keeps the settings of groups.
 //
-// In this package, own has the settings that a topic has of its own. Settings.Broker().Remote is nil if this broker has tiered
-// storage off. A relay topic forwards its records to other topics.
+// In this package, own has the settings that a topic has of its own. Settings.Broker().Remote is nil if this broker has tiered storage
+// off.
 package configs
 
 import (

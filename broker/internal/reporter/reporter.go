@@ -1,5 +1,5 @@
-// Package reporter writes this broker's reports about itself, for the console and "gracchus doctor". A queue is a share group. Skips
-// are records that retention deleted before a group had read them.
+// Package reporter writes this broker's reports about itself, for the console and "gracchus doctor". Skips are records that retention
+// deleted before a group had read them.
 package reporter
 
 import (

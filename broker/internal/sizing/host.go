@@ -5,7 +5,7 @@
 // manual and for "gracchus doctor". In a table, Follows says how the value depends on the host, Waits that work waits at the limit
 // instead of being refused, and HarmlessFor how long doctor tolerates a full budget. steps.go has the rules by which budgets grow:
 // h.buffer(smallest, usual) is usual from a heap of 768 MiB on, and shrinks to smallest in a smaller heap. h.workSteps(n) is a factor
-// that grows by 1 for each n cores and 768 MiB of heap. A queue is a share group, with workers as members and jobs as records.
+// that grows by 1 for each n cores and 768 MiB of heap.
 package sizing
 
 import "math"
