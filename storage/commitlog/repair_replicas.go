@@ -54,8 +54,8 @@ func (rb *rebuilder) fetchFromReplica(end int64, trustsInSync bool) error {
 	return nil
 }
 
-// findOffer returns the first offer that can be used, with only its usable batches. Where compaction explains no hole, an offer
-// that begins with one counts only if no replica has more.
+// findOffer returns the first offer that can be used, with only its usable batches. An offer may begin with a hole. Unless compaction
+// explains the hole, such an offer is the last resort.
 func (rb *rebuilder) findOffer(offset, end int64, trustsInSync bool) (Offer, error) {
 	var withHole *Offer
 	var unanswered error
@@ -104,10 +104,11 @@ func (rb *rebuilder) usable(offer Offer, offset, end int64, trustsInSync bool) (
 		if agrees && h.base < end && h.last >= rb.limit {
 			rb.repair.diverges = true
 		}
-		confirmsOwn := rb.contradicted.size > 0 && h.epoch == rb.contradicted.epoch // two batches outweigh the list
+		confirmsOwn := rb.contradicted.size > 0 && h.epoch == rb.contradicted.epoch // ours and the offered batch outweigh the list
 		// A list that was collected from the batches lacks the start of an epoch that lies in the damage.
 		mayBeUnlisted := listed < h.epoch && h.epoch <= rb.epochAfter
-		// Above the high watermark, this log may diverge. Its truncation ends that, and the other batches might not fit the segment.
+		// Above the high watermark, this log may diverge. So an epoch that the list lacks is not trusted there: a truncation removes
+		// that part anyway, and other batches might not fit the segment.
 		isTrusted := (trustsInSync || mayBeUnlisted) && offer.InSync && h.last < rb.offsets.highWatermark.Load()
 		hasRightEpoch := agrees || confirmsOwn || isTrusted && h.epoch >= previous.epoch
 		if h.base >= end || h.last >= rb.limit || !fits(rb.segment.base, h.last) || !hasRightEpoch {

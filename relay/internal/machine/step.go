@@ -5,7 +5,7 @@ type Effects struct {
 	Sends       []Send       // batches of forwarded records to write to their targets; report each result to Sent
 	Inspections []Inspection // report each result to Inspected
 	Losses      []Loss       // record each, and call LossRecorded
-	Repairs     []Repair     // for the broker's log
+	Repairs     []Repair     // the caller writes a log line for each
 	// NeedProducerID asks for a call of SetProducerID. It stays true until then.
 	NeedProducerID bool
 	// Trim, if it is above 0, is the new log start offset. Sync the log, move its start, and call Trimmed.
