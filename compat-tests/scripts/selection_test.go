@@ -5,6 +5,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"io/fs"
 	"maps"
 	"path"
 	"path/filepath"
@@ -20,10 +21,22 @@ import (
 func compatTests(t *testing.T) []string {
 	t.Helper()
 	module := filepath.Join(harness.Repository(), "compat-tests")
-	top, _ := filepath.Glob(filepath.Join(module, "*_test.go"))
-	below, _ := filepath.Glob(filepath.Join(module, "*", "*_test.go"))
-	var tests []string
-	for _, file := range append(top, below...) {
+	var files, tests []string
+	err := filepath.WalkDir(module, func(file string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.Name() == "testdata":
+			return filepath.SkipDir
+		case strings.HasSuffix(file, "_test.go"):
+			files = append(files, file)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range files {
 		tree, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)
@@ -64,13 +77,19 @@ for name in "${all_parts[@]}"; do run "$name"; done`, "ZOOKEEPER_CONNECT=unused"
 		runPattern, skipPattern := regexp.MustCompile(topLevel), regexp.MustCompile(*skip)
 		for _, test := range tests {
 			folder, name, _ := strings.Cut(test, " ")
-			hasFolder := slices.ContainsFunc(flags.Args(), func(arg string) bool { return path.Clean(arg) == folder })
+			hasFolder := slices.ContainsFunc(flags.Args(), func(arg string) bool { return selectsFolder(arg, folder) })
 			if hasFolder && runPattern.MatchString(name) && !skipPattern.MatchString(name) {
 				runs[test]++
 			}
 		}
 	}
 	return runs
+}
+
+// selectsFolder reports whether a package argument of go test, such as ./bench/..., includes a folder.
+func selectsFolder(argument, folder string) bool {
+	named, withAllBelow := strings.CutSuffix(path.Clean(argument), "/...")
+	return folder == named || withAllBelow && strings.HasPrefix(folder, named+"/")
 }
 
 func TestGateHasItsSmokeTests(t *testing.T) {
