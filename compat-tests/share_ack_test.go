@@ -11,7 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// After an error, franz-go 1.22.2 goes to the leader that the response names. It must not name broker 0.
+// After an error, franz-go up to 1.22.2 goes to the leader that the response names. It must not name broker 0.
 func TestWorkerGoesOnAfterLateAcknowledgement(t *testing.T) {
 	t.Parallel()
 	b := harness.StartGracchus(t, harness.Options{Properties: []string{
