@@ -24,7 +24,7 @@ type chartBar struct {
 func chartRows(all []comparison, waits results.Measured) []chartRow {
 	crash := chartRow{title: "No writes after kill -9 of one of three brokers", unit: "s"}
 	for _, subject := range outages.OverviewSubjects {
-		crash.bars = append(crash.bars, chartBar{subject: subject, value: outages.CrashWait(waits, subject)})
+		crash.bars = append(crash.bars, chartBar{subject: subject, value: outages.CrashOf(waits, subject).ClusterSeconds})
 	}
 	row := func(title, unit string, h headline) chartRow {
 		c := h.in(all)

@@ -77,14 +77,12 @@ func compareMachines(readmeRun, stored *results.Results, scenarios []string) two
 
 // reasons returns the README's list of reasons to choose Gracchus.
 func (m twoMachines) reasons() string {
-	clientsWait := func(subject string) string {
-		return roughly(outages.SlowestClientWait(m.crashes.Cell(outages.CellName(outages.CrashEvent, subject)), subject).Seconds)
-	}
+	ourCrash, kafkaCrash := outages.CrashOf(m.crashes, results.Ours), outages.CrashOf(m.crashes, results.Kafka)
 	latency, otherLatency := latencyHeadline.in(m.main), latencyHeadline.in(m.other)
 	lowest, highest := m.processorRange()
 	return fmt.Sprintf("- **It recovers at once.** When one of three brokers is killed, its partitions take writes again after %s s.\n"+
 		"  Clients with their defaults wait about %s s, and with Kafka 3.9 about %s s.\n",
-		roughly(outages.CrashWait(m.crashes, results.Ours)), clientsWait(results.Ours), clientsWait(results.Kafka)) +
+		roughly(ourCrash.ClusterSeconds), roughly(ourCrash.ClientSeconds), roughly(kafkaCrash.ClientSeconds)) +
 		fmt.Sprintf("- **It is one small binary.** It needs %s MB under load, and starts in %s ms (%s ms on another machine).\n",
 			roughly(memoryHeadline.in(m.main).ours), roughly(startHeadline.in(m.main).ours), roughly(startHeadline.in(m.other).ours)) +
 		fmt.Sprintf("- **It needs less processor time:** %s %% of Kafka's on three brokers. In three common loads, it ranges from %s to %s %%.\n",
@@ -114,11 +112,10 @@ func (m twoMachines) table() string {
 		rows = append(rows, slices.Concat([]string{h.title(c)}, c.columns(), h.in(m.other).columns()))
 	}
 	header := []string{"", "Gracchus", "Kafka", "Ratio (range)", "Another machine: Gracchus", "Kafka", "Ratio (range)"}
-	text := format.Table("lrrrrrr", header,
-		rows) + "\nAfter `kill -9` of one of three brokers, [the waits](#outages) in that run were, in seconds:\n\n"
+	text := format.Table("lrrrrrr", header, rows)
+	text += "\nAfter `kill -9` of one of three brokers, [the waits](#outages) in that run were, in seconds:\n\n"
 	for _, subject := range outages.OverviewSubjects {
-		text += fmt.Sprintf("- %s: %s\n", results.BrokerNames[subject],
-			outages.OverviewColumn(m.crashes.Cell(outages.CellName(outages.CrashEvent, subject)), subject))
+		text += fmt.Sprintf("- %s: %s\n", results.BrokerNames[subject], outages.CrashOf(m.crashes, subject).Column)
 	}
 	return text + fmt.Sprintf("\nThat run had %s.\n", m.crashes.Run.Machine())
 }

@@ -24,18 +24,18 @@ func Overview(m results.Measured) string {
 	for _, e := range outageEvents() {
 		row := []string{e.name}
 		for _, subject := range OverviewSubjects {
-			row = append(row, OverviewColumn(m.Cell(CellName(e.name, subject)), subject))
+			row = append(row, overviewColumn(m.Cell(CellName(e.name, subject)), subject))
 		}
 		rows = append(rows, row)
 	}
 	return format.Table("lrrr", header, rows) + "\n" + lostRecords(m, "acks=all", LostAll) + lostRecords(m, "acks=1", LostOne) + idleCosts(m)
 }
 
-func OverviewColumn(c results.Cell, subject string) string {
+func overviewColumn(c results.Cell, subject string) string {
 	if len(c.Rounds) == 0 {
 		return format.Missing
 	}
-	return fmt.Sprintf("%v (%v)", clusterWait(c, subject), SlowestClientWait(c, subject))
+	return fmt.Sprintf("%v (%v)", clusterWait(c, subject), slowestClientWait(c, subject))
 }
 
 // lostRecords returns an item of a list. It names the events in which each broker has lost acknowledged records.

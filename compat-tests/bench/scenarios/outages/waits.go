@@ -12,7 +12,7 @@ import (
 
 // clientWait is how long a client has waited in an outage.
 type clientWait struct {
-	Seconds     float64 // NaN if the wait was not measured
+	seconds     float64 // NaN if the wait was not measured
 	untilRepair bool    // the client still waited when the benchmark repaired the fault
 }
 
@@ -20,7 +20,7 @@ type clientWait struct {
 func compareWaits(a, b clientWait) int {
 	switch {
 	case a.untilRepair == b.untilRepair:
-		return cmp.Compare(a.Seconds, b.Seconds)
+		return cmp.Compare(a.seconds, b.seconds)
 	case a.untilRepair:
 		return 1
 	}
@@ -29,16 +29,16 @@ func compareWaits(a, b clientWait) int {
 
 func (w clientWait) String() string {
 	switch {
-	case math.IsNaN(w.Seconds):
+	case math.IsNaN(w.seconds):
 		return format.Missing
 	case w.untilRepair:
-		return fmt.Sprintf(">%d", int(w.Seconds))
-	case w.Seconds >= 10:
-		return fmt.Sprintf("%.0f", w.Seconds)
-	case w.Seconds >= 1:
-		return fmt.Sprintf("%.1f", w.Seconds)
+		return fmt.Sprintf(">%d", int(w.seconds))
+	case w.seconds >= 10:
+		return fmt.Sprintf("%.0f", w.seconds)
+	case w.seconds >= 1:
+		return fmt.Sprintf("%.1f", w.seconds)
 	}
-	return fmt.Sprintf("%.2f", w.Seconds)
+	return fmt.Sprintf("%.2f", w.seconds)
 }
 
 // medianWait returns the wait of the middle round, or the longer of two.
@@ -46,11 +46,11 @@ func medianWait(c results.Cell, subject, value string) clientWait {
 	var waits []clientWait
 	for _, round := range c.Rounds {
 		if seconds, measured := round[subject][value]; measured {
-			waits = append(waits, clientWait{Seconds: seconds, untilRepair: round[subject][Unrepaired(value)] > 0})
+			waits = append(waits, clientWait{seconds: seconds, untilRepair: round[subject][Unrepaired(value)] > 0})
 		}
 	}
 	if len(waits) == 0 {
-		return clientWait{Seconds: math.NaN()}
+		return clientWait{seconds: math.NaN()}
 	}
 	slices.SortFunc(waits, compareWaits)
 	return waits[len(waits)/2]
@@ -61,8 +61,8 @@ func clusterWait(c results.Cell, subject string) clientWait {
 	return medianWait(c, subject, WaitValue(ProbeAll, OpProduce))
 }
 
-// SlowestClientWait returns the longest wait of any client library in any operation.
-func SlowestClientWait(c results.Cell, subject string) clientWait {
+// slowestClientWait returns the longest wait of any client library in any operation.
+func slowestClientWait(c results.Cell, subject string) clientWait {
 	var waits []clientWait
 	for _, operation := range Operations {
 		for _, client := range libraries {
@@ -72,7 +72,19 @@ func SlowestClientWait(c results.Cell, subject string) clientWait {
 	return slices.MaxFunc(waits, compareWaits)
 }
 
-// CrashWait returns the seconds for which partitions take no writes after one broker is killed.
-func CrashWait(m results.Measured, subject string) float64 {
-	return clusterWait(m.Cell(CellName(CrashEvent, subject)), subject).Seconds
+// Crash has the waits after one broker of a subject is killed.
+type Crash struct {
+	ClusterSeconds float64 // how long partitions take no writes
+	ClientSeconds  float64 // the longest wait of any client library
+	Column         string  // both waits, as Overview shows them
+}
+
+// CrashOf returns the waits in CrashEvent. They are NaN if it was not measured.
+func CrashOf(m results.Measured, subject string) Crash {
+	c := m.Cell(CellName(CrashEvent, subject))
+	return Crash{
+		ClusterSeconds: clusterWait(c, subject).seconds,
+		ClientSeconds:  slowestClientWait(c, subject).seconds,
+		Column:         overviewColumn(c, subject),
+	}
 }

@@ -65,11 +65,11 @@ func TestOverviewShowsTheSlowestClient(t *testing.T) {
 	commit := WaitValue(javaClient, opCommit)
 	values := results.Values{WaitValue(ProbeAll, OpProduce): 0.1, WaitValue(saramaClient, opConsume): 30, commit: 2}
 	c := results.Cell{Rounds: []results.Round{{results.Ours: values}}}
-	if got := OverviewColumn(c, results.Ours); got != "0.10 (30)" {
+	if got := overviewColumn(c, results.Ours); got != "0.10 (30)" {
 		t.Errorf("the column is %q, want 0.10 (30)", got)
 	}
 	values[Unrepaired(commit)] = 1
-	if got := OverviewColumn(c, results.Ours); got != "0.10 (>2)" {
+	if got := overviewColumn(c, results.Ours); got != "0.10 (>2)" {
 		t.Errorf("with a wait until the repair, the column is %q, want 0.10 (>2)", got)
 	}
 }
