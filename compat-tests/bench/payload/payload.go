@@ -10,7 +10,7 @@ import (
 
 const (
 	MessageBytes    = 1 << 10
-	MessagesInBatch = 100 // messages
+	MessagesInBatch = 100
 )
 
 // Cache caches the record values of each size.

@@ -27,14 +27,13 @@ func Write(root string, r *results.Results, scenarios []runner.Scenario) error {
 		return err
 	}
 	machines := compareMachines(readmeRun, r, runner.Names(scenarios))
-	all := comparisons(r, runner.Names(scenarios)...)
 	for _, part := range []struct{ page, name, content string }{
 		{PerformancePage, "readme", machines.table()},
-		{PerformancePage, "results", headlineTable(all, append(headlines(), worst(all)...))},
+		{PerformancePage, "results", headlineTable(machines.stored, append(headlines(), worst(machines.stored)...))},
 		{PerformancePage, "machines", results.MachinesOf(r.Scenarios...)},
 		{PerformancePage, "outages", outages.Overview(r.Of(outages.Name))},
 		{PerformancePage, "mirrors", mirrorTable(r)},
-		{PerformancePage, "range", rangeOf(all)},
+		{PerformancePage, "range", rangeOf(machines.stored)},
 		{SizingPage, "scale", large.SizingTable(r.Of(large.Name))},
 		{ReadmePage, "reasons", machines.reasons()},
 	} {

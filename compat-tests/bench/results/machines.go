@@ -26,7 +26,7 @@ func CellMachines(m Measured) string {
 	var lines, loaded []string
 	for _, c := range m.Cells {
 		run := m.RunOf(c)
-		line := fmt.Sprintf("- Measured with Gracchus %s, on %d cores of %s with %d GB.\n", run.Gracchus, run.Cores, run.CPU, run.MemoryGB)
+		line := fmt.Sprintf("- Measured with Gracchus %s, on %s.\n", run.Gracchus, run.Machine())
 		lines = AppendNew(lines, line)
 		if run.Load > BusyLoad {
 			loaded = append(loaded, "`"+c.Name+"`")

@@ -29,7 +29,7 @@ func SizingTable(m results.Measured) string {
 		smaller, larger := lightCase(row.what, z.Light, light.LikeGracchus), lightCase(row.what, largestLight(z), light.LikeGracchus)
 		rows = append(rows, []string{row.title, of(smaller, row.value), of(larger, row.value)})
 	}
-	light := format.Table("lrr",
+	lightBrokers := format.Table("lrr",
 		[]string{"Partitions on 200 brokers", format.Counted(z.Light.Partitions), format.Counted(largestLight(z).Partitions)}, rows)
 
 	replicated, groups := replicatedCase(z.Replicated), groupsCase(z.Groups)
@@ -40,5 +40,5 @@ func SizingTable(m results.Measured) string {
 		{format.Counted(z.Groups) + " idle groups, memory: MB", of(groups, results.Resident)},
 		{"The same, processor time: % of a core", of(groups, results.CoreShare)},
 	})
-	return light + "\n" + realBrokers + "\nThe figures come from these machines:\n\n" + results.MachinesOf(m)
+	return lightBrokers + "\n" + realBrokers + "\nThe figures come from these machines:\n\n" + results.MachinesOf(m)
 }

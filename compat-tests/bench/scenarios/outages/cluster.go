@@ -312,5 +312,5 @@ func (c *outageCluster) idleCPU() (results.Values, error) {
 		shares[i] = 100 * values[results.CPUPerMinute] / 60e3
 		return err
 	})
-	return results.Values{idleShare: slices.Max(shares)}, err
+	return results.Values{results.CoreShare: slices.Max(shares)}, err
 }

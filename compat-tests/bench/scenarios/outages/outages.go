@@ -55,7 +55,7 @@ func Scenario(b *runner.Bench) (err error) {
 		}
 	}
 	if err == nil && len(b.Cells) == 0 {
-		return fmt.Errorf("--only matches no case; one is %q", CellName("kill -9", results.Ours))
+		return fmt.Errorf("--only matches no case; one is %q", CellName(CrashEvent, results.Ours))
 	}
 	return err
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/bench/results"
 )
 
-// idleCluster is the case of the scenario outages without clients, and idleShare is its value.
-const idleCluster, idleShare = "idle", "cpu % of a core"
+// idleCluster is the case of the scenario outages without clients.
+const idleCluster = "idle"
 
 const noOutages = "No run of `scripts/bench outages` is stored.\n"
 
@@ -44,7 +44,7 @@ func idleCosts(m results.Measured) (text string) {
 	for _, subject := range outageSubjects {
 		if c := m.Cell(CellName(idleCluster, subject)); len(c.Rounds) > 0 {
 			text += fmt.Sprintf("- The busiest of three idle brokers of %s takes %.2f %% of a core.\n", results.BrokerNames[subject],
-				c.Median(subject, idleShare))
+				c.Median(subject, results.CoreShare))
 		}
 	}
 	return text
