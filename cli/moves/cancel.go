@@ -12,18 +12,18 @@ import (
 // Cancel cancels the running moves, so that their partitions return to the old replicas. Unless force is set, it keeps a move
 // whose partition needs the new replicas to reach its minimum ISR.
 func (v Mover) Cancel(ctx context.Context, force bool) (cancelled, kept []plan.Move, err error) {
-	running, err := v.Cluster.RunningMoves(ctx)
+	running, err := v.cluster.RunningMoves(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	if len(running) == 0 {
 		return nil, nil, nil
 	}
-	s, err := v.Cluster.metadata(ctx, v.Cluster.Client)
+	s, err := v.cluster.metadata(ctx, v.cluster.Client)
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := v.Cluster.ReadMinISR(ctx, s, topicsOf(running)); err != nil {
+	if err := v.cluster.ReadMinISR(ctx, s, topicsOf(running)); err != nil {
 		return nil, nil, err
 	}
 	for _, m := range running {
@@ -76,8 +76,8 @@ func cancellations(moves []plan.Move) []plan.Move {
 
 // awaitOnlyRunning waits until only the kept moves run.
 func (v Mover) awaitOnlyRunning(ctx context.Context, kept []plan.Move) error {
-	return v.Cluster.retry(ctx, func() error {
-		running, err := v.Cluster.RunningMoves(ctx)
+	return v.cluster.retry(ctx, func() error {
+		running, err := v.cluster.RunningMoves(ctx)
 		if err != nil {
 			return err
 		}
@@ -96,5 +96,5 @@ func (v Mover) awaitOldReplicas(ctx context.Context, cancelled []plan.Move) {
 		back[i].ID = m.ID
 		back[i].To = m.From
 	}
-	_ = v.Cluster.Confirm(ctx, back) // no error, because a move may have ended before it was cancelled
+	_ = v.cluster.Confirm(ctx, back) // no error, because a move may have ended before it was cancelled
 }

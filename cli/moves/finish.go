@@ -15,10 +15,10 @@ import (
 // running has the moves in progress. throttled has the partitions that the throttle's settings name, even if their moves have ended.
 // The controller no longer lists such partitions, but they may still need the election of their preferred leader.
 func (v Mover) Adopt(ctx context.Context) (running []plan.Move, throttled []plan.ID, err error) {
-	if running, err = v.Cluster.RunningMoves(ctx); err != nil {
+	if running, err = v.cluster.RunningMoves(ctx); err != nil {
 		return nil, nil, err
 	}
-	s, err := v.Cluster.metadata(ctx, v.Cluster.Client)
+	s, err := v.cluster.metadata(ctx, v.cluster.Client)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -15,14 +15,14 @@ import (
 
 // Mover starts, adopts and cancels moves.
 type Mover struct {
-	Cluster  Cluster
 	Throttle Throttle
 	MinISR   MinISRKeeper
+	cluster  Cluster
 }
 
 // NewMover returns a Mover for a cluster.
 func NewMover(c Cluster) Mover {
-	return Mover{Cluster: c, Throttle: Throttle{c}, MinISR: MinISRKeeper{c}}
+	return Mover{Throttle: Throttle{cluster: c}, MinISR: MinISRKeeper{cluster: c}, cluster: c}
 }
 
 // Start sets the throttle, unless rate is 0, and gives all moves to the controller, which finishes them even if this program
@@ -34,7 +34,7 @@ func (v Mover) Start(ctx context.Context, p plan.Plan, rate int64) (unsaved []pl
 	if len(p.Moves) == 0 && len(p.MinISR) == 0 {
 		return nil, nil
 	}
-	err = v.Cluster.WithLock(ctx, func() error {
+	err = v.cluster.WithLock(ctx, func() error {
 		if err := v.checkCurrent(ctx, p.Moves); err != nil {
 			return err
 		}
@@ -50,7 +50,7 @@ func (v Mover) Start(ctx context.Context, p plan.Plan, rate int64) (unsaved []pl
 		}
 		err = v.throttleAndAssign(ctx, p.Moves, rate)
 		if err != nil {
-			_ = v.Cluster.setSharedProperties(ctx, noteNames, "") // if this fails, resume or cancel deletes the notes
+			_ = v.cluster.setSharedProperties(ctx, noteNames, "") // if this fails, resume or cancel deletes the notes
 		}
 		return err
 	})
@@ -78,12 +78,12 @@ func checkNoneRunning(running []plan.Move) error {
 func (v Mover) checkCurrent(ctx context.Context, moves []plan.Move) error {
 	var running []plan.Move
 	var s *State
-	err := v.Cluster.retry(ctx, func() (err error) {
-		running, err = v.Cluster.RunningMoves(ctx)
+	err := v.cluster.retry(ctx, func() (err error) {
+		running, err = v.cluster.RunningMoves(ctx)
 		if err != nil {
 			return err
 		}
-		s, err = v.Cluster.metadata(ctx, controller{v.Cluster})
+		s, err = v.cluster.metadata(ctx, controller{v.cluster})
 		return err
 	})
 	if err != nil {
@@ -172,7 +172,7 @@ func (v Mover) assign(ctx context.Context, moves []plan.Move) error {
 // assignAtOnce sends moves in one request. A move without To is cancelled.
 func (v Mover) assignAtOnce(ctx context.Context, moves []plan.Move) error {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.TimeoutMillis = v.Cluster.timeoutMillis()
+	req.TimeoutMillis = v.cluster.timeoutMillis()
 	for i, m := range moves {
 		if i == 0 || moves[i-1].Topic != m.Topic {
 			req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: m.Topic})
@@ -180,8 +180,8 @@ func (v Mover) assignAtOnce(ctx context.Context, moves []plan.Move) error {
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: m.Partition, Replicas: m.To})
 	}
-	return v.Cluster.retry(ctx, func() error {
-		resp, err := req.RequestWith(ctx, controller{v.Cluster})
+	return v.cluster.retry(ctx, func() error {
+		resp, err := req.RequestWith(ctx, controller{v.cluster})
 		if err == nil {
 			err = errorOf(resp.ErrorCode, resp.ErrorMessage)
 		}
