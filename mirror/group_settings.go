@@ -63,7 +63,7 @@ func (deadLetterRights) CheckRead(context.Context, string) error { return nil }
 // checkDeadLetterTopic returns an error if a topic with the name of the source's dead letter topic exists here, but is not in the
 // mirror. It is then an unrelated topic, and its readers must not get the queue's records.
 func (c *Config) checkDeadLetterTopic(ctx context.Context, mirror, topic string) error {
-	_, exists := c.View.Snapshot().Topic(topic)
+	exists := c.View.HasTopic(topic)
 	configs, err := c.Topics.Configs(ctx, []string{topic})
 	if err != nil {
 		return err

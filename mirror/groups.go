@@ -51,7 +51,7 @@ func (s *groupSync) beginRound(ctx context.Context, r *mirrorstatus.Round) {
 // all groups, or cannot check the topics in a drill, it still copies what it can, and returns the error at the end.
 func (s *groupSync) finishRound(ctx context.Context, m *mirrorconfig.Mirror, metadata *source.Metadata, r *mirrorstatus.Round) error {
 	sourceGroups, listErr := s.listAndForgetAbsent(ctx, m, metadata, r)
-	if _, exists := s.cfg.View.Snapshot().Topic(protocol.ConsumerOffsetsTopic); !exists && len(sourceGroups) > 0 {
+	if !s.cfg.View.HasTopic(protocol.ConsumerOffsetsTopic) && len(sourceGroups) > 0 {
 		if err := s.cfg.CreateInternalTopic(ctx, protocol.ConsumerOffsetsTopic); err != nil {
 			return fmt.Errorf("create %s: %w", protocol.ConsumerOffsetsTopic, err)
 		}

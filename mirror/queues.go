@@ -36,7 +36,7 @@ func (g *groupJob) followQueueSettings(ctx context.Context) error {
 	// Without start offsets at the source, the queue's topics are unknown, so it may have nothing to do with the mirror.
 	mayBeUnrelated := g.isQueueWithoutSourceOffsets()
 	if deadLetterTopic != "" && !mayBeUnrelated {
-		if _, exists := g.cfg.View.Snapshot().Topic(deadLetterTopic); !exists {
+		if !g.cfg.View.HasTopic(deadLetterTopic) {
 			g.Warning = "its dead letter topic is missing here; let --topics of gracchus mirror create match it"
 		}
 	}

@@ -122,7 +122,7 @@ func (h *configHandlers) checkResource(c *resourceChange) error {
 		if c.name == "" {
 			return apierror.New(kerr.InvalidRequest, "Default topic resources are not allowed.")
 		}
-		if _, ok := h.view.Snapshot().Topic(c.name); !ok {
+		if !h.view.HasTopic(c.name) {
 			return apierror.New(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", c.name)
 		}
 		return nil

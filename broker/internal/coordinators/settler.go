@@ -123,7 +123,7 @@ func (s *settler) run(ctx context.Context) {
 
 // look settles what it can. It reports whether a gap is left.
 func (s *settler) look(ctx context.Context) (hasUnsettled bool) {
-	if _, exists := s.deps.View.Snapshot().Topic(protocol.TransactionStateTopic); !exists {
+	if !s.deps.View.HasTopic(protocol.TransactionStateTopic) {
 		return false // the cluster has no transactions, so the gaps can wait
 	}
 	var withGap, others []*replica.Transactions
