@@ -6,12 +6,13 @@
 //   - A tiered topic keeps its older records in remote storage, the store. Its objects are in a bucket: one of S3, or a folder.
 //   - An upload is one attempt to put a segment into the store. Its result is a remote segment, which is finished
 //     (CopyFinished) once all its objects are stored.
-//   - A segment is sealed once the log has rolled to the next one.
 //   - A partition's table lists its remote segments. The catalog builds the tables from the topic __remote_log_metadata.
+//   - A missing range has offsets of a log that are neither on the disk nor in a known remote segment. Unlike a gap, it should have
+//     records.
 //   - A log's lineage says which leader epoch wrote which offsets. A log lacks epochs if its lineage begins above its start offset. A
 //     leader's log is lost if the broker has none of it left, and short if only its end is missing.
 //
-// Package mirror defines the words of mirrors.
+// Package commitlog defines sealed segments, and package mirror the words of mirrors.
 //
 // # Tasks
 //

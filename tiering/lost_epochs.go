@@ -58,20 +58,20 @@ func segmentBefore(table *remote.Table, offset int64, limit int32) (best *remote
 	return best, bestEpoch
 }
 
-// correctEpochs mends the lineage of the records that are no longer on the disk, where no local batch can reveal damage. Wrong epochs
-// look like a gap: offsets for which the table has no matching segment. If the epochs that a remote segment has stored close the first
-// gap, they replace the log's.
+// correctEpochs mends the lineage of the records that are no longer on the disk, where no local batch can reveal damage. Wrong
+// epochs look like a missing range, because no segment in the table matches them. If the epochs that a remote segment has stored
+// fill the first missing range, they replace the log's.
 func correctEpochs(ctx context.Context, r *round) error {
 	if r.log.Tier.LacksEpochs() {
 		return nil
 	}
 	start, localStart := r.log.StartOffset(), r.log.LocalStartOffset()
 	lineage := r.log.Tier.Lineage()
-	gap := r.table.FirstMissing(lineage, start)
-	if gap >= localStart {
+	missing := r.table.FirstMissing(lineage, start)
+	if missing >= localStart {
 		return nil
 	}
-	if atGap, _ := segmentBefore(r.table, gap+1, math.MaxInt32); atGap == nil { // no epoch can close this gap
+	if atMissing, _ := segmentBefore(r.table, missing+1, math.MaxInt32); atMissing == nil { // no epoch can fill this missing range
 		return nil
 	}
 	lineage.End = math.MaxInt64                  // so that EpochAt(localStart) works even if the disk has no record
@@ -89,7 +89,7 @@ func correctEpochs(ctx context.Context, r *round) error {
 	if err != nil {
 		return fmt.Errorf("check the leader epochs: %w", err)
 	}
-	if r.table.FirstMissing(remote.Lineage{Epochs: epochs, End: localStart}, start) <= gap {
+	if r.table.FirstMissing(remote.Lineage{Epochs: epochs, End: localStart}, start) <= missing {
 		return nil
 	}
 	return localError(r.log.Tier.CorrectEpochs(files[0], localStart))

@@ -18,10 +18,10 @@ import (
 // A leader of a tiered partition may have lost its local log, for example with its disk. It must not begin again at offset 0,
 // because the remote store still has the older records. This file makes its log continue after them:
 //
-//  1. findStoredLog searches the store for the newest range of records without a gap, from found.Start to found.Next.
+//  1. findStoredLog searches the store for the newest range of records in which none is missing, from found.Start to found.Next.
 //  2. checkStoredEnd refuses that result if later records seem to exist.
 //  3. continuation chooses the log start offset. It is above found.Start if records were deleted on purpose. It is below
-//     found.Start if the store has older records before a gap, which must be kept.
+//     found.Start if the store has older records before a missing range. These records must be kept.
 //  4. replica.Leadership.ContinueLog reports the records after found.Next as lost, and skips their offsets.
 //
 // The table may be lost too, which is why the store itself is searched. The found segments are added to the table later
@@ -151,9 +151,9 @@ func checkStoredEnd(r *round, found *inventory.Log) error {
 
 // lowestStoredOffset returns the lowest offset that the table or the store has, without the records that were deleted on purpose.
 //
-// It can be lower than found.Start. If the store has the offsets 0 to 99 and 200 to 299, found.Start is 200, but the result is 0.
-// A log that started at 200 would have no gap, but retention would delete the first 100 records. Starting at 0 keeps those records,
-// and the reconciler reports the gap to the operator.
+// It can be lower than found.Start. If the store has the offsets 0 to 99 and 200 to 299, found.Start is 200, but the result is 0. A
+// log that started at 200 would have no missing range, but retention would delete the first 100 records. Starting at 0 keeps those
+// records, and the reconciler reports the missing range to the operator.
 func lowestStoredOffset(table *remote.Table, found *inventory.Log) int64 {
 	lineage := found.Lineage()
 	if len(lineage.Epochs) == 0 { // the search has found no segment

@@ -14,15 +14,14 @@ import (
 // searchInterval is the time between two searches of the store for records that are missing.
 const searchInterval = 10 * time.Minute
 
-// errNoCompleteSegment begins the message about a gap. The message goes on with the offsets.
+// errNoCompleteSegment begins the message about a missing range. The message goes on with the offsets.
 var errNoCompleteSegment = errors.New("neither " + remoteconfig.MetadataTopicName + " nor the store has a complete segment")
 
-// reconciler makes sure that the table lists a remote segment for each record that is no longer on the leader's disk. A gap is a range
-// of offsets that are not on the disk and have no listed segment.
+// reconciler makes sure that the table lists a remote segment for each record that is no longer on the leader's disk.
 //
-// Kafka raises the log start offset to the first listed segment. That gives up all remote records if the list is lost. Here the start
-// moves only past records that were deleted on purpose. For other gaps, the reconciler searches the store, and adds the segments that
-// it finds to the table. It reports the gaps that remain.
+// Kafka raises the log start offset to the first listed segment. That gives up all remote records if the list is lost. Here the
+// start moves only past records that were deleted on purpose. For other missing ranges, the reconciler searches the store, and adds
+// the segments that it finds to the table. It reports the ranges that remain missing.
 //
 // A remote segment belongs to this log only where its epochs match the lineage. Elsewhere it has records that an unclean election has
 // removed.
@@ -30,18 +29,18 @@ var errNoCompleteSegment = errors.New("neither " + remoteconfig.MetadataTopicNam
 // A log can lack epochs for two reasons. Either their file was lost, and a remote segment can supply them. Or records were deleted on
 // purpose, and a crash has brought back the older start offset, which is then raised again.
 type reconciler struct {
-	wasComplete bool      // the last run has found no gap to close
-	checkedUpTo int64     // the table has no gap below this offset
+	wasComplete bool      // the last run has found no missing range
+	checkedUpTo int64     // the table has no missing range below this offset
 	searchedAt  time.Time // the last successful search of the store
 }
 
-// allowsRetention reports whether retention is safe: the table has no gap, or the store has been searched for the missing
+// allowsRetention reports whether retention is safe: the table has no missing range, or the store has been searched for the missing
 // segments. Before that, retention would raise the log start offset past records that the search might still find.
 func (rec *reconciler) allowsRetention() bool {
 	return rec.wasComplete || !rec.searchedAt.IsZero()
 }
 
-// run closes the gaps that it can, and returns an error for a gap that remains. r has the log and the table of one partition.
+// run fills the missing ranges that it can, and returns an error for one that remains. r has the log and the table of one partition.
 func (rec *reconciler) run(ctx context.Context, r *round) error {
 	// First move the log start past the segments that the table lists as deleted. For a mirror's copy, do that only after the
 	// search below: the mirror may have copied those offsets again, and the store may have the new segments.
@@ -50,7 +49,7 @@ func (rec *reconciler) run(ctx context.Context, r *round) error {
 			return err
 		}
 	}
-	rec.wasComplete = rec.checkGaps(r) == nil
+	rec.wasComplete = rec.checkMissing(r) == nil
 	if rec.wasComplete {
 		return nil
 	}
@@ -70,11 +69,11 @@ func (rec *reconciler) run(ctx context.Context, r *round) error {
 	if err := correctEpochs(ctx, r); err != nil {
 		return err
 	}
-	// The table and the lineage may have grown. Tell the log how far it is uploaded now, and look for gaps once more.
+	// The table and the lineage may have grown. Tell the log how far it is uploaded now, and look for missing ranges once more.
 	r.updateUploaded()
 	raiseErr := raiseStartPastDeleted(r)
-	gapErr := rec.checkGaps(r)
-	return errors.Join(raiseErr, gapErr)
+	missingErr := rec.checkMissing(r)
+	return errors.Join(raiseErr, missingErr)
 }
 
 // raiseStartPastDeleted raises the log start offset past remote segments that another leader has deleted.
@@ -89,23 +88,23 @@ func raiseStartPastDeleted(r *round) error {
 	return r.raiseStart(newStart, "an earlier leader has deleted the remote segments")
 }
 
-// checkGaps returns an error if an offset below the local start offset is in no remote segment. It continues where the last
+// checkMissing returns an error if an offset below the local start offset is in no remote segment. It continues where the last
 // call stopped.
-func (rec *reconciler) checkGaps(r *round) error {
+func (rec *reconciler) checkMissing(r *round) error {
 	localStart := r.log.LocalStartOffset()
 	lineage := r.log.Tier.Lineage()
 	if r.log.Tier.LacksEpochs() {
-		rec.checkedUpTo = 0 // check the whole log again, so that the offsets without epochs count as a gap
+		rec.checkedUpTo = 0 // check the whole log again, so that the offsets without epochs count as missing
 	}
-	gapStart := r.table.FirstMissing(lineage, max(r.log.StartOffset(), rec.checkedUpTo))
+	missingStart := r.table.FirstMissing(lineage, max(r.log.StartOffset(), rec.checkedUpTo))
 	// Stop at localStart, so that later offsets are checked when they have left the disk. The table may have lost them by then.
-	rec.checkedUpTo = min(gapStart, localStart)
-	if gapStart >= localStart {
+	rec.checkedUpTo = min(missingStart, localStart)
+	if missingStart >= localStart {
 		return nil
 	}
-	afterGap := min(r.table.FirstPresent(lineage, gapStart), localStart)
+	missingEnd := min(r.table.FirstPresent(lineage, missingStart), localStart)
 	return fmt.Errorf("%w with the offsets %d to %d; check the store's location and its objects, "+
-		"or delete the records before offset %d", errNoCompleteSegment, gapStart, afterGap-1, afterGap)
+		"or delete the records before offset %d", errNoCompleteSegment, missingStart, missingEnd-1, missingEnd)
 }
 
 // addSegmentsFromStore searches the store for complete segments of the log, and adds them to the table as finished. This is how
@@ -133,13 +132,13 @@ func tableNeeds(r *round, s *remote.Segment) bool {
 		return true
 	case listed.State == remote.CopyStarted:
 		// Its uploader may believe that the upload has failed, and delete s. So rely on s only if nothing else has its records.
-		return fillsGap(r, s)
+		return fillsMissingRange(r, s)
 	}
 	return false // s is listed as finished or deleted
 }
 
-// fillsGap reports whether a segment has an offset that neither the disk nor a finished segment has.
-func fillsGap(r *round, s *remote.Segment) bool {
+// fillsMissingRange reports whether a segment has an offset that neither the disk nor a finished segment has.
+func fillsMissingRange(r *round, s *remote.Segment) bool {
 	missing := r.table.FirstMissing(r.log.Tier.Lineage(), max(s.Start, r.log.StartOffset()))
 	return missing <= s.End && missing < r.log.LocalStartOffset()
 }

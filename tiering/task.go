@@ -55,7 +55,7 @@ type task struct {
 	syncedTable *remote.Table // the table, once the catalog has read all metadata that was written before this role began
 	continuer   continuer     // lets a leader with a lost log continue after the remote records
 	storedEnd   int64         // where the records in the store end, if a short log has searched it without the table
-	reconciler  reconciler    // finds and closes the gaps in the table
+	reconciler  reconciler    // finds and fills the missing ranges of the table
 	uploader    uploader
 	lateUploads lateUploads // failed uploads whose objects may still arrive in the store after their deletion
 }

@@ -187,7 +187,7 @@ func TestTieredLostLogKeepsDeletions(t *testing.T) {
 
 func TestTieredLostLogWithMissingObjects(t *testing.T) {
 	simulator.SkipLong(t)
-	for _, offset := range []int{10, 20} { // a gap, and the end
+	for _, offset := range []int{10, 20} { // a missing range, and the end
 		runTiered(t, 1, func(c *tieredCase) {
 			values, keys := c.fill(), c.objects()
 			key := keys[slices.IndexFunc(keys, func(key string) bool {

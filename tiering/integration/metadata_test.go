@@ -107,7 +107,7 @@ func TestTieredEpochsThatCannotBeRestored(t *testing.T) {
 	})
 }
 
-// An upload fails although its objects are complete. The search for a gap finds them before their deletion is recorded.
+// An upload fails although its objects are complete. The search for a missing range finds them before their deletion is recorded.
 func TestTieredSearchLeavesAFailedUploadAlone(t *testing.T) {
 	runTiered(t, 1, func(c *tieredCase) {
 		values := c.fill()

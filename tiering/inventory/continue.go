@@ -15,8 +15,8 @@ import (
 )
 
 // This file lets a partition that has lost its local log continue after its records in the bucket. A Log describes the records that
-// the uploads have, from the newest one back to the first gap. Its offsets are [l.Start, l.Next). The "local log" is something else:
-// the commitlog.Log on the broker's disk.
+// the uploads have, from the newest one back to the first missing range. Its offsets are [l.Start, l.Next). The "local log" is
+// something else: the commitlog.Log on the broker's disk.
 
 // FindLog returns the Log of one partition, which is empty if there are no uploads. It leaves out the uploads for which ignore
 // returns true.

@@ -19,12 +19,12 @@ import (
 // list of leader epochs is the lineage. A record of an older segment belongs to the log if that segment and the lineage give it the
 // same epoch. lineage.LastShared returns the offset of a segment's last such record, or −1.
 
-// Log is the newest range of a partition's records that a bucket has without a gap.
+// Log is the newest part of a partition's records that a bucket has without a missing range.
 type Log struct {
 	Start, Next int64                // its first offset, and the one after its last; both are 0 without a usable segment
 	Segments    []*remote.Segment    // they may overlap
 	Skipped     map[Reason][]*Upload // the uploads that are no part of the log
-	Gap         int64                // the first missing offset below Start, if Skipped has segments below a gap
+	Gap         int64                // the first missing offset below Start, if Skipped has segments below a missing range
 
 	// The state at Next.
 	Epochs, Snapshot  []byte // the files leader-epoch-checkpoint and producer snapshot
@@ -150,16 +150,16 @@ func (l *Log) setState(last *remote.Segment, checkpoint, snapshot []byte) error 
 	return nil
 }
 
-// findStart sets Start. It walks back from the end for as long as the segments belong to the log's leader epochs (its
-// lineage) and leave no gap. The lineage begins at the log start offset that the partition had at the last upload, so
-// records that were deleted before then stay deleted.
+// findStart sets Start. It walks back from the end for as long as the segments belong to the log's leader epochs (its lineage) and
+// leave no missing range. The lineage begins at the log start offset that the partition had at the last upload, so records that were
+// deleted before then stay deleted.
 func (l *Log) findStart() {
 	l.Start = l.Next
 	for _, u := range slices.Backward(l.complete()) { // the uploads are sorted by their first offset
 		last := l.lineage.LastShared(u.Segment)
 		belongsToLog := last >= 0
-		leavesNoGap := last >= l.Start-1 // it reaches the range that has been found so far
-		if belongsToLog && leavesNoGap {
+		adjoins := last >= l.Start-1 // it reaches the range that has been found so far
+		if belongsToLog && adjoins {
 			// Only the offsets for which both the segment and the lineage have an epoch are usable.
 			firstUsable := max(u.Start, u.Segment.Epochs[0].Start, l.lineage.Epochs[0].Start)
 			l.Start = min(l.Start, firstUsable)

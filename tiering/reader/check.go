@@ -89,13 +89,13 @@ func (c *checker) next(b *buffer, downloadedEnd int64) (ok bool, err error) {
 		return false, err
 	}
 	end := start + h.Size
-	// A gap in the offsets before this batch is normal after compaction. But it can also mean that damage has raised the base offset,
+	// A hole in the offsets before this batch is normal after compaction. But it can also mean that damage has raised the base offset,
 	// so that the batch overlaps the following one. To check that, the first LogOverhead bytes of the following batch are needed too.
-	afterGap := h.Base > c.checkedEnd.offset && end < size
+	afterHole := h.Base > c.checkedEnd.offset && end < size
 	switch {
 	case !complete: // the header itself is not downloaded yet
 		c.nextCheckEnd = downloadedEnd + 1
-	case afterGap:
+	case afterHole:
 		c.nextCheckEnd = end + record.LogOverhead
 	default:
 		c.nextCheckEnd = end
@@ -112,7 +112,7 @@ func (c *checker) next(b *buffer, downloadedEnd int64) (ok bool, err error) {
 	if err := c.checkHeader(h); err != nil {
 		return false, err
 	}
-	if afterGap && record.Batch(b.headerBytes(end, downloadedEnd)).BaseOffset() <= h.Last {
+	if afterHole && record.Batch(b.headerBytes(end, downloadedEnd)).BaseOffset() <= h.Last {
 		return false, fmt.Errorf("its offsets %d to %d are not below those of the next batch", h.Base, h.Last)
 	}
 	isServed := h.Last >= c.minOffset
@@ -162,7 +162,7 @@ func epochAt(s *remote.Segment, offset int64) int32 {
 // A damaged length thus cannot make the cache reserve a huge amount of memory.
 //
 // An earlier download has shown the batch's header. r is a second download of n bytes from the start of the batch. n is the batch's
-// size in that header, plus record.LogOverhead if the batch follows a gap (see checker.next). position is only for error messages.
+// size in that header, plus record.LogOverhead if the batch follows a hole (see checker.next). position is only for error messages.
 func checkLength(r io.Reader, position, n int64) error {
 	head := make([]byte, record.HeaderSize)
 	if _, err := io.ReadFull(r, head); err != nil {

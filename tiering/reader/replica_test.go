@@ -200,7 +200,7 @@ func randomBatch(random *rand.Rand, offset int64, open map[int64]bool) record.Ba
 	return batch
 }
 
-// TestTieredLogReadsLikeALocalOne writes two equal logs with gaps, epochs and transactions, and offloads one.
+// TestTieredLogReadsLikeALocalOne writes two equal logs with holes, epochs and transactions, and offloads one.
 func TestTieredLogReadsLikeALocalOne(t *testing.T) {
 	first, n := seeds.Walk(t, 0, uint64(max(6/race.Every(t), 2)))
 	for seed := first; seed < first+n; seed++ {
