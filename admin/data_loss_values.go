@@ -28,8 +28,7 @@ func (c ConfigChange) lossesWith(present ConfigValues) map[string]string {
 	return losses
 }
 
-// addMirrorNotes adds the changes of mirror notes that can delete records. A note is a broker setting in which a mirror stores its
-// state.
+// addMirrorNotes adds the changes of notes (package mirror) that can delete records.
 func (c changedValues) addMirrorNotes(losses map[string]string) {
 	add := func(name string, isRemoved bool) {
 		effect := dataloss.OfMirrorNote(name, isRemoved)

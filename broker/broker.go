@@ -13,10 +13,10 @@
 //   - cfg is the configuration at the start, and settings the current one. configs applies its changes.
 //   - sizes derives limits from the host's memory and processors. budgets monitors how much of each limit is in use.
 //   - view is the cluster's metadata, as the controller has sent it. peers connects to the other brokers.
-//   - failover probes the other brokers, and evicts a failed one from the cluster sooner than ZooKeeper would.
+//   - failover probes the other brokers, and evicts a failed one.
 //   - review protects records after a restore from a backup, whose metadata may be older than the logs, until the operator decides.
 //
-// The roles of a broker say which partitions it leads or follows. The console is the broker's web interface.
+// Package replica defines the roles of a broker.
 package broker
 
 import (

@@ -1,11 +1,10 @@
 // Package checkup runs the checks of a running cluster, for `gracchus doctor` and the console. table.go lists them.
 //
-// It collects the facts with the rights of the client's user. Package diagnose decides what is wrong. A report is what a Gracchus
-// broker tells about its own state.
+// It collects the facts with the rights of the client's user. Package diagnose decides what is wrong.
 //
 // An examination is one run of all checks, and keeps what they find for later checks. Each check returns an outcome: add records
-// problems, say records a sentence about what is fine, and skip records an unknown fact: something that could not be checked because of
-// an error. skip does nothing for a nil error.
+// problems, say records a sentence about what is fine, and skip records an unknown fact (package admin) with its error. skip does
+// nothing for a nil error.
 package checkup
 
 import (

@@ -14,8 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// A topic's "mirror state" is a setting which says, for example, that it is a copy, or that it is "fenced": it refuses producers,
-// because another cluster takes over. Each state needs a certain level of the feature mirror.version on the brokers.
+// A topic's "mirror state" is a setting which says, for example, that it is a copy, or that it is fenced (package mirror). Each
+// state needs a certain level of the feature mirror.version on the brokers.
 
 // checkMirrors checks the mirrors, and looks for brokers that do not support the mirror state of a topic. A mirror is defined by
 // dynamic broker settings, so the names in settings show whether mirrors exist. hasAllSettings is false if some names could not be

@@ -1,7 +1,7 @@
 // Package clients lists the applications that use a cluster. `gracchus clients` and the console show its list.
 //
-// An application is a group of connections with the same identity: user, address, client id, software and listener. Each broker
-// reports the applications that it knows, also recently disconnected ones, and this package merges the reports.
+// Package clientstatus defines what an application is. Each broker reports the applications that it knows, also recently
+// disconnected ones, and this package merges the reports.
 package clients
 
 import (

@@ -1,6 +1,5 @@
-// Package deadletters sends the dead letters of share groups back to their topics. A letter is a dead letter. A run is one call of
-// [Resender.Run]. Its targets are the partitions to which the letters go back. The package is a Kafka client, and other projects cannot
-// rely on its API.
+// Package deadletters sends the dead letters of share groups back to their topics. A run is one call of [Resender.Run]. Its targets
+// are the partitions to which the letters go back. The package is a Kafka client, and other projects cannot rely on its API.
 //
 // Letters stay in the dead letter topic. The committed offsets of the consumer group [admin.PositionGroup], called positions,
 // say up to where they were sent back. A run of [Resender] writes the records and the position in one transaction. Thus a run

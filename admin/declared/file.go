@@ -9,10 +9,8 @@
 //
 // Its words:
 //
-//   - Each route of a relay topic is a setting for one target.
-//   - A rule for topics limits the settings of matching topics, or protects them from deletion.
 //   - A plan lists the changes that make the cluster match a file. An export writes the present state as a new file.
-//   - The author is the user who applies a file.
+//   - The user who applies a file is the author of its ACLs (package admin).
 //   - A grant is an Allow ACL, and a denial is a Deny ACL.
 //   - A file implies the topics and settings that a plan adds although the file does not state them, such as a queue's dead letter
 //     topic and a long lock duration.

@@ -3,18 +3,9 @@
 // Its functions take facts and return problems. They read and ask nothing themselves: package checkup collects the facts for
 // `gracchus doctor` and the console. The catalog lists all kinds of problems.
 //
-// Its words:
+// A [Problem] has two sentences: What is wrong, and what to Do. Its [Check] is its kind.
 //
-//   - A [Problem] has two sentences: What is wrong, and what to Do. Its [Check] is its kind.
-//   - A relay topic forwards its records along routes to target topics. It holds back a timer until it is due, and a half message
-//     until its producer commits it. Its named topics are the targets, the alternate topic (for records without a route), the failed
-//     topic (for those that cannot be forwarded), and the check topic (for checks: requests to decide on a half message).
-//   - A fenced topic refuses producers. A promoted topic is a former copy of a mirror that now takes writes.
-//   - Brokers probe each other, and evict one that they cannot reach, so that its partitions get new leaders.
-//   - Damage is a part of a file that a broker cannot read intact. The scrubber searches the logs for it.
-//   - A tiered topic uploads its old segments to a remote store.
-//   - A budget is a broker's limit on memory or on concurrent work.
-//   - A rule for topics sets bounds for the settings of matching topics, or protects them from deletion.
+// Packages relay, mirror and failover define the words of their subjects.
 package diagnose
 
 import (

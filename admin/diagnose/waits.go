@@ -10,9 +10,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
-// A partition "waits" if its elected leader may have lost records. It serves no clients until the leader can compare its log
-// with those of the other replicas. A replicastatus.Wait describes such a partition: Doubt is the reason for the wait, For has
-// the brokers whose replicas have not responded, and Until is when the wait ends anyway.
+// A replicastatus.Wait describes a waiting partition: Doubt is the reason for the wait, For has the brokers whose replicas have not
+// responded, and Until is when the wait ends anyway.
 
 // RestoredDoubt is the Doubt of a partition that waits after "gracchus restore". Such a partition has no leader, and its wait
 // has no start or end time.

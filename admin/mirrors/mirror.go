@@ -4,17 +4,8 @@
 // Fence, which stops the source's producers, connects to the source. Everything else reaches the source through this cluster's
 // brokers.
 //
-// Its words:
-//
-//   - "Here" is the cluster with the copies. A report is what a broker tells about its mirrors, through DescribeConfigs.
-//   - A switch moves the clients from the source to here. It promotes the topics: they stop following, and take writes.
-//   - A drill is a trial of a switch. The topics take writes for a while, and its end discards these records.
-//   - A topic or a group follows while the mirror copies it.
-//   - A fence makes a topic refuse producers, because the other cluster takes over.
-//   - A partition has diverged if it has records that the source lacks. Its fork is the first offset at which the logs differ.
-//   - A round is one of the periodic comparisons of this cluster with the source.
-//   - An obstacle is something that a step still waits for. It is lasting if it needs an operator.
-//   - A note is a broker setting in which a mirror keeps state.
+// Package mirror defines the words of mirrors. A group follows, as a topic does, while the mirror copies its offsets. An obstacle is
+// something that a step still waits for. It is lasting if it needs an operator.
 //
 // A topic's State (package mirrorconfig) tells its leaders what to do. A partition's State (package mirrorstatus) is what its leader
 // reports.

@@ -1,10 +1,9 @@
-// Package peek lists the jobs of a queue: the unfinished records of a share group. Its members are called workers. Listing a job does
-// not count as a delivery. The package is a Kafka client. Its API is not stable.
+// Package peek lists the unfinished jobs of a queue. Listing a job does not count as a delivery. The package is a Kafka client. Its
+// API is not stable.
 //
 // The leaders report offsets and states. The keys come from ordinary fetches, so only a user who may read the topic sees them.
 //
-// An "ordered" queue delivers the jobs of one key one after the other, so the first job of a key holds up the later ones. The
-// "worst" keys are those with the most waiting jobs.
+// Package share defines the words of queues, such as "ordered". The "worst" keys are those with the most waiting jobs.
 package peek
 
 import (

@@ -4,6 +4,6 @@
 // The command gracchus apply plans many queues at once, so it uses the rules directly: [Defaults], [Prober], [Limit] and the methods
 // of [Queue]. Either way, the user gets the same warnings and errors.
 //
-// A letter is a dead letter. The letter topic is a queue's dead letter topic. The priority of a queue lists the topics whose records it
-// delivers first, the most urgent at the front.
+// The letter topic is a queue's dead letter topic. The priority of a queue lists the topics whose records it delivers first, the
+// most urgent at the front.
 package queues

@@ -6,7 +6,7 @@
 //
 // There are three readers:
 //   - [Reader] reads ranges of many partitions at the same time, and follows their leaders.
-//   - [Worker] reads as a member of a share group. Such a group is also called a queue.
+//   - [Worker] reads as a member of a queue.
 //   - [Topic] reads at any offset, and also shows what a consumer does not see, such as the records of aborted transactions.
 //
 // Only Topic may run inside a broker. The memory for decompressed batches is shared by the whole process. Reader and Worker hold some

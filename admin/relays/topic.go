@@ -1,9 +1,7 @@
 // Package relays has the rules of relay topics, and the steps that create one and change its routes. The commands, gracchus apply
 // and the console share this code. It reaches the cluster as a Kafka client.
 //
-// A relay topic forwards its records to its named topics. A route selects the records for one target by a condition. The alternate
-// topic gets the records without a route, and the failed topic those that cannot be forwarded. A half message is held back until its
-// producer commits it; if that is late, the broker asks in the check topic.
+// Package relay defines the words of relay topics.
 package relays
 
 import (

@@ -24,16 +24,12 @@
 //
 // # Words
 //
-//   - A report is a state of the broker that DescribeConfigs returns as if it were a read-only setting (package protocol/report).
-//     A command is a report that also makes the broker act. Each report has a function …Report, which returns its value or nil for
-//     none. A function …Rights or prepare…Report may authorize it first. It returns grantOnlyReport to give the report alone, or
-//     useUsualCheck to demand DESCRIBE_CONFIGS. Both functions get a describedResource, which is one resource of the request.
-//   - A role is that of leader or follower of a partition in one leader epoch. The broker gets its roles with LeaderAndIsr.
+//   - Each report (package protocol/report) has a function …Report, which returns its value or nil for none. A function …Rights or
+//     prepare…Report may authorize it first. It returns grantOnlyReport to give the report alone, or useUsualCheck to demand
+//     DESCRIBE_CONFIGS. Both functions get a describedResource, which is one resource of the request.
 //   - A hint names a partition's current leader in a response with an error (KIP-951).
-//   - A fault is a failure that a test has ordered: the broker refuses a request, or loses or delays its response. Each such request
-//     is a hit. A faultable applies the faults to one request, and is nil if none can apply.
+//   - A faultable applies the faults (package protocol/fault) to one request, and is nil if none can apply.
 //   - A describer is a method of auditor. It runs the handler of the same name, and writes the request's changes to the audit log.
-//   - A budget is a limit on memory or on concurrent work. Slots are a semaphore.
 //
-// Packages mirror, share, relay and tiering define the other words of their subjects.
+// Packages server, replica, mirror, share, relay and tiering define the other words of their subjects.
 package api

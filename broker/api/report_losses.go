@@ -11,8 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// A loss is an entry in ZooKeeper which says that records may have been lost. This file has the report that lists the losses, and the
-// command with which an operator acknowledges them, which removes them. All brokers give the same result.
+// This file has the report that lists the losses in ZooKeeper, and the command with which an operator acknowledges them, which
+// removes them. All brokers give the same result.
 
 const (
 	// maxLossReports is how many requests may have the list of losses in memory at a time.

@@ -16,9 +16,9 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// targetRights closes a way around the ACLs of relay topics. If a target is deleted or refuses the forwarded records, they go to
-// another topic instead, the relay's "failed topic". A user who may read only the failed topic could therefore get the records by
-// breaking a target. targetRights refuses such deletions and changes of settings. Each request has its own targetRights.
+// targetRights closes a way around the ACLs of relay topics. If a target is deleted or refuses the forwarded records, they go to the
+// failed topic instead. A user who may read only the failed topic could therefore get the records by breaking a target. targetRights
+// refuses such deletions and changes of settings. Each request has its own targetRights.
 type targetRights struct {
 	r      *server.Request
 	topics Topics

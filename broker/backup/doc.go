@@ -23,6 +23,5 @@
 //   - The trunk is the first two levels of znodes, such as /brokers and /brokers/topics.
 //   - A rebuild is one run of "gracchus restore --from-logs", and a [Plan] says what it adds to ZooKeeper. It often follows the
 //     restore of a backup, and can be repeated on each broker's host.
-//   - The review (package review) lists the restored topics in ZooKeeper, for the operator to confirm. In it, each broker reports its
-//     stray logs, which ZooKeeper does not account for, and the logs that it misses.
+//   - Package review defines the review that follows a restore, and its stray and missing logs.
 package backup

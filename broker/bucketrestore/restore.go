@@ -11,10 +11,12 @@
 // # Words
 //
 //   - The source is the bucket. The target is the stopped broker that gets the topics, with its ZooKeeper.
-//   - An upload is a segment in the bucket, and its manifest is the object that describes it. Package inventory lists the uploads.
-//     For each partition, it chooses those that form one log, and gives a reason for each one that it skips.
-//   - A heartbeat is an object that a Gracchus broker regularly writes to the bucket, with a list of its topics (package heartbeat).
-//     The broker counts as stopped when the object has not changed for a certain time, its silence. A Kafka broker writes none.
+//   - Package inventory lists the uploads in the bucket. For each partition, it chooses those that form one log, and gives a reason
+//     for each one that it skips.
+//   - A broker counts as stopped when its heartbeat in the bucket has not changed for a certain time, its silence. A Kafka broker
+//     writes no heartbeat.
+//
+// Packages tiering, objects and heartbeat define uploads, manifests and heartbeats.
 package bucketrestore
 
 import (

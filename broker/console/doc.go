@@ -34,11 +34,8 @@
 //     A [dialog] is its form. dialog.plan turns the input into a preview, the [plan]. plan.do makes the change once the user has
 //     confirmed it, and plan.done is the page that follows. The action stops if dialog.state changes between two steps.
 //     dialog.subject and plan.details go into the log. [offered] drops the links to actions that the visitor may not use.
-//   - A "letter" is a dead letter.
-//   - A record of a relay topic is pending until it is forwarded, and goes to the relay's failed topic if it cannot be forwarded.
-//   - An instance is a process of a Kafka Streams application. Its threads are the members of a streams group.
 //
-// The packages share, relay and mirror define the other words of queues, relay topics and mirrors.
+// The packages group, share, relay and mirror define the words of streams groups, queues, relay topics and mirrors.
 package console
 
 //go:generate go -C ../../scripts/tools tool templ generate -path ../../broker/console

@@ -15,8 +15,7 @@
 //   - The overflow holds the connections of the inter-broker listener for which the connection limits have no room.
 //   - A backlog is a range of records that is not in the page cache.
 //
-// A budget is a limit on memory or on concurrent work that connections share. A probe is an ApiVersions request with which a broker
-// tests that another one is alive. A peer is the other end of a connection.
+// All connections share the budgets. A peer is the other end of a connection. Package failover defines probes.
 //
 // # Goroutines
 //

@@ -2,8 +2,7 @@
 // plan of the differences. A plan is a sequence of steps, and the changes within a step do not depend on each other. A run
 // carries out one plan.
 //
-// A refusal is a difference that no change can remove, such as fewer partitions. The targets of a relay topic are the topics to which
-// it forwards. A rule for topics limits what clients may create or change.
+// A refusal is a difference that no change can remove, such as fewer partitions.
 package apply
 
 import (

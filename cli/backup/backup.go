@@ -1,6 +1,6 @@
-// Package backup has the commands "backup" and "restore". A backup is older than the logs on the brokers' disks. So after a restore, a
-// topic whose logs may not fit the restored state waits for the operator's decision, and loses no record meanwhile. A stray log is one
-// on a disk that the restored state does not account for.
+// Package backup has the commands "backup" and "restore". A backup is older than the logs on the brokers' disks. So after a restore,
+// a topic whose logs may not fit the restored state waits for the operator's decision, and loses no record meanwhile. Package review
+// defines the words of that wait, such as "stray log".
 package backup
 
 import (

@@ -1,7 +1,6 @@
 // Package client connects the program's commands to a cluster. It needs only the requests of Kafka 0.11.
 //
-// A broker is frozen if it accepts connections but does not respond. A partition waits while it serves no clients, because its
-// leader may have lost records and must first compare its log with those of other replicas.
+// A broker is frozen if it accepts connections but does not respond.
 package client
 
 import (

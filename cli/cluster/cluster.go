@@ -1,10 +1,7 @@
-// Package cluster has the command "cluster", and the commands of "topic" that move replicas. A move is the reassignment of a partition.
-// Package moves reads the cluster's state and carries out moves, and its package plan chooses them.
+// Package cluster has the command "cluster", and the commands of "topic" that move replicas. Package moves reads the cluster's state
+// and carries out moves, and its package plan chooses them.
 //
-// A partition waits if its leader may have lost records, and must first compare its log with those of the other replicas. A loss is a
-// broker's report that committed records are gone, or may be. Damage is a part of a broker's file that is corrupt or cannot be read. It
-// is open until the broker has repaired it or given it up. A scrub reads logs to find damage. A survey asks all brokers about their
-// damage.
+// Damage is open until the broker has repaired it or given it up. A survey asks all brokers about their damage.
 package cluster
 
 import (

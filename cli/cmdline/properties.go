@@ -19,8 +19,8 @@ var nextProperty = regexp.MustCompile(`,\s*([A-Za-z][A-Za-z0-9._-]*)=`)
 // A comma ends a property if "name=" follows it: "a=x,y,b=z" has the properties "a=x,y" and "b=z". There are two exceptions:
 //
 //   - A comma inside brackets belongs to the value, as in "a=[x,b=z]".
-//   - A route is a setting that says which records a relay topic forwards. Its value is a condition, which may itself contain ",name=".
-//     That value ends only before a name that looks like a setting: a known one, or any name with a dot.
+//   - The value of a route is a condition, which may itself contain ",name=". That value ends only before a name that looks like a
+//     setting: a known one, or any name with a dot.
 func propertyEnd(text string) int {
 	name, value, _ := strings.Cut(text, "=")
 	bracketed := strings.HasPrefix(value, "[") && strings.Contains(value, "]")

@@ -1,10 +1,10 @@
 // Package doctor examines a cluster and finds out what its users should correct. It connects as a client does, at the
 // addresses that the cluster advertises. If it gets the settings of a broker on this host, it also examines that broker.
 //
-// Package checkup has the checks of the cluster, which the web console runs too. This package adds the checks of the host. A relay
-// topic holds records, which are pending until the brokers forward them to other topics. The files migration*.go have the command
-// "check-migration", which examines a cluster before Gracchus replaces its Kafka brokers, or before the way back to Kafka (ToKafka).
-// Its checks write to a [Report], or collect facts from which package diagnose derives problems.
+// Package checkup has the checks of the cluster, which the web console runs too. This package adds the checks of the host. The files
+// migration*.go have the command "check-migration", which examines a cluster before Gracchus replaces its Kafka brokers, or before
+// the way back to Kafka (ToKafka). Its checks write to a [Report], or collect facts from which package diagnose derives problems.
+// Package relay defines the words of relay topics.
 package doctor
 
 import (

@@ -15,7 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// In this file, a "file" is the server.properties of one broker, and the "store" is where tiered storage keeps its segments.
+// In this file, a "file" is the server.properties of one broker. Package tiering defines the store.
 
 // examineTiering checks that each file lets a broker read the tiered topics. It does not connect to the store.
 func (m *migration) examineTiering() {

@@ -1,5 +1,5 @@
-// Package group has the command "group", for consumer groups, streams groups and queues. A "letter" is a dead letter. A [queues.Wish]
-// lists the changes that the user wants for a queue.
+// Package group has the command "group", for consumer groups, streams groups and queues. A [queues.Wish] lists the changes that the
+// user wants for a queue.
 package group
 
 import (

@@ -1,8 +1,8 @@
-// Package mirror has the command "mirror". The top-level package mirror defines the words of mirrors. A topic "follows" while it is
-// being copied from the source. It is then "closed": it refuses producers. A fenced topic neither takes writes nor follows, because the
-// other cluster has taken over from it. A switch ("promote" or "failover") makes topics take writes here. A drill is a fail-over that
-// is undone afterwards. A fork is the offset at which the logs of the two clusters begin to differ. An obstacle is a reason why a
-// command cannot go on; a lasting one needs an operator.
+// Package mirror has the command "mirror". The top-level package mirror defines the words of mirrors, and package admin/mirrors the
+// obstacles.
+//
+// The commands "promote" and "failover" are the two kinds of switch. A topic is "closed" while it follows, because it refuses
+// producers.
 package mirror
 
 import (

@@ -34,7 +34,7 @@ func switchCommand(c *connect.Flags, command *cobra.Command, carryOut switchActi
 			return err
 		}
 		if len(s.MovedAway) > 0 {
-			// An earlier switch has moved their clients to the other cluster, and has made them refuse producers here ("fenced").
+			// An earlier switch has moved their clients to the other cluster, and has fenced them here.
 			note := "these topics are fenced, and stay so: " + text.List(s.MovedAway, maxListedNames) + "; first run gracchus mirror follow"
 			if len(m.Topics) == 0 { // Find leaves out the fenced topics, so nothing is left to switch
 				return errors.New(note)

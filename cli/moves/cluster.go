@@ -4,7 +4,7 @@
 //
 // The package uses these words:
 //
-//   - A move is the reassignment of one partition, from the replicas From to the replicas To.
+//   - A move (package controller) takes one partition from the replicas From to the replicas To.
 //   - The throttle limits the rate at which new replicas fetch. It consists of a rate on each broker, and a list of throttled
 //     replicas ("partition:broker") on each topic. Both exist for two sides: leader and follower.
 //   - A note saves a value for a later command, such as one that the operator had set before a move. It is a property in the

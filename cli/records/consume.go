@@ -1,5 +1,5 @@
-// Package records has the commands "produce" and "consume". They use another package named records, whose Reader fetches spans. A span
-// is the offsets of one partition from Next up to, but not including, End. If End is records.Follow, the reading never ends.
+// Package records has the commands "produce" and "consume". They use package admin/records, whose Reader fetches spans of offsets.
+// If a span's End is records.Follow, the reading never ends.
 package records
 
 import (

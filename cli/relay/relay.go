@@ -1,6 +1,4 @@
-// Package relay has the command "relay". The top-level package relay defines the words of relay topics. In short: a route forwards the
-// records that meet its condition to a target topic. A timer is a record that is held until it is due. A half message is held until its
-// producer commits it. If no such decision comes, the broker asks for one by writing a "check" to the check topic.
+// Package relay has the command "relay". The top-level package relay defines the words of relay topics.
 package relay
 
 import (

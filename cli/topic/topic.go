@@ -1,7 +1,6 @@
 // Package topic has the command "topic".
 //
-// A partition "waits" while it serves nobody, because absent replicas may have records that the others lack. Its metadata may name a
-// leader all the same. An unclean election ends the wait.
+// The metadata may name a leader for a waiting partition, although the partition serves nobody. An unclean election ends the wait.
 package topic
 
 import (

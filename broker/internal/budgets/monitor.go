@@ -1,8 +1,7 @@
 // Package budgets collects the usage of a broker's budgets, for the metrics and for the command gracchus doctor. Package
 // sizing describes each budget, and derives its limit from the host.
 //
-// A budget limits a resource, such as the memory for requests. A shortage is one occasion on which work has waited, was refused or
-// got less, because a budget was full.
+// Package budget defines what a shortage is. Here it is also a shortage if work has got less than it wanted.
 package budgets
 
 import (

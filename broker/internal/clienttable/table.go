@@ -1,7 +1,6 @@
-// Package clienttable knows which applications use this broker. An application is all connections with the same
-// [clientstatus.Identity]. It is "open" while it has a connection. After that it is "closed", and stays in the table for some
-// time, so that the report for operators also shows recent clients. The identity is the user, the address, the client id, the
-// software and so on. A connection moves to another application when its identity changes.
+// Package clienttable knows which applications use this broker. Package clientstatus defines an application and its identity. An
+// application is "open" while it has a connection. After that it is "closed", and stays in the table for some time, so that the
+// report for operators also shows recent clients. A connection moves to another application when its identity changes.
 //
 // # Cost
 //

@@ -2,13 +2,9 @@
 // lists them. The broker uses the list to create their internal topics, to answer FindCoordinator,
 // to pass events to them, and to start and stop them.
 //
-// The package also ends the transactions that a loss of records has left open (settler.go). It uses these words:
-//
-//   - A new gap in a partition is unsettled, and the partition is closed: it refuses transactions. Its leader settles the gap by
-//     ending the transactions that were open before it.
-//   - An inquiry is a leader's question to all transaction coordinators, and the findings are their answers together. A verdict says
-//     whether an open transaction commits or aborts. A suspect is a transaction that may have lost records in a gap.
-//   - A loss is a report for the operator about records that may be lost.
+// The package also ends the transactions that a loss of records has left open (settler.go). Package replica defines an unsettled
+// gap, and package txn the inquiries, verdicts and suspects. A partition is "closed" while it has an unsettled gap: it refuses
+// transactions. The "findings" are the answers of all coordinators to one inquiry.
 package coordinators
 
 import (

@@ -1,7 +1,6 @@
 // Package faults decides which requests of clients meet the faults that tests have ordered.
 //
-// A fault selects requests, and has an action: the broker refuses them, or loses or delays their responses. Each request to which
-// that happens is a hit. A fault with a count is spent after so many hits.
+// Package protocol/fault defines the words of faults, such as "hit" and "spent".
 //
 // The faults and their hits are in ZooKeeper. A count therefore holds for the whole cluster, and a fault outlasts the crash of a
 // broker. Each broker caches them. A request that no cached fault selects goes on at once. Any other request first counts

@@ -1,8 +1,5 @@
 // Package health tracks the state of a broker, and serves the health checks: whether it works, whether it is ready, and whether
 // it is safe to stop.
-//
-// A partition "waits" if its new leader may have lost records, for example in a power failure, or after a restore from a
-// backup. It then serves nobody until the logs of its replicas have been compared.
 package health
 
 import (

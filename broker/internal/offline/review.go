@@ -17,9 +17,8 @@ import (
 // still wait for a decision. confirm has the topics whose restored settings the operator accepts. ReviewRestore works
 // whether or not the brokers are running.
 //
-// discard has the topics whose stray logs the operator gives up. A stray log is a log on a broker's disk that the restored metadata
-// does not account for. Each broker deletes the stray logs that it has reported for these topics, at once or at its next start. The
-// topics and their other logs stay.
+// discard has the topics whose stray logs (package review) the operator gives up. Each broker deletes the stray logs that it has
+// reported for these topics, at once or at its next start. The topics and their other logs stay.
 func ReviewRestore(
 	ctx context.Context, settings *config.Settings, confirm, discard []string, logger *slog.Logger,
 ) (pending []diagnose.PendingTopic, err error) {

@@ -1,11 +1,11 @@
-// Package sizing derives a broker's limits of memory, concurrency and speed from the memory and the cores of its host. The
-// broker passes the results to its parts when it builds them.
+// Package sizing derives a broker's budgets of memory, concurrency and speed from the memory and the cores of its host. The broker
+// passes the results to its parts when it builds them.
 //
-// Such a limit is a budget. Each file has methods of [Host] that compute budgets, and a table of [Budget] that describes them for the
-// manual and for "gracchus doctor". In a table, Follows says how the value depends on the host, Waits that work waits at the limit
-// instead of being refused, and HarmlessFor how long doctor tolerates a full budget. steps.go has the rules by which budgets grow:
-// h.buffer(smallest, usual) is usual from a heap of 768 MiB on, and shrinks to smallest in a smaller heap. h.workSteps(n) is a factor
-// that grows by 1 for each n cores and 768 MiB of heap.
+// Each file has methods of [Host] that compute budgets, and a table of [Budget] that describes them for the manual and for "gracchus
+// doctor". In a table, Follows says how the value depends on the host, Waits that work waits at the limit instead of being refused,
+// and HarmlessFor how long doctor tolerates a full budget. steps.go has the rules by which budgets grow: h.buffer(smallest, usual)
+// is usual from a heap of 768 MiB on, and shrinks to smallest in a smaller heap. h.workSteps(n) is a factor that grows by 1 for each
+// n cores and 768 MiB of heap.
 package sizing
 
 import "math"

@@ -1,5 +1,4 @@
-// Package tiered connects the parts of tiered storage for one broker. The store is the S3 bucket or the folder that has the remote
-// segments.
+// Package tiered connects the parts of tiered storage for one broker. Package tiering defines its words.
 //
 // The broker calls New and AddTo before it creates its replicas, and Start afterwards. To stop, it calls Drain and later Stop.
 package tiered

@@ -1,6 +1,6 @@
-// Package withdraw disconnects a broker from its clients, and later brings it back without a restart. That happens when the broker is
-// cut off from the cluster, or has lost its registration in ZooKeeper. Package cluster/failover decides when. The view is the broker's
-// metadata cache. Its roles say which partitions it leads and follows.
+// Package withdraw disconnects a broker from its clients, and later brings it back without a restart. That happens when the broker
+// is cut off from the cluster, or has lost its registration in ZooKeeper. Package cluster/failover decides when. Package cluster
+// defines the view, and package replica the roles.
 package withdraw
 
 import (
