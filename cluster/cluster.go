@@ -1,8 +1,7 @@
 // Package cluster holds this broker's view of the cluster: the live brokers, the controller, and the leader of each partition. The
-// controller's UpdateMetadata requests change the view. Package failover, which detects network failures, adds two things: which links
-// between brokers are broken, and the partition states that the controller could not send over such a link. Brokers probe each other,
-// and store a vote in ZooKeeper when a probe fails. To evict a broker is to delete its registration. A faulty broker has lost so many
-// links that all of them count as broken.
+// controller's UpdateMetadata requests change the view. Package failover, which detects network failures, adds two things: which
+// links between brokers are broken, and the partition states that the controller could not send over such a link. That package also
+// defines probes, votes and faulty brokers.
 package cluster
 
 import (

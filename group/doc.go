@@ -9,10 +9,9 @@
 //     one (classic*.go), the consumer protocol (consumer*.go), that of share groups (share*.go), or
 //     that of streams groups (streams*.go).
 //
-// A group also stores its offsets and settings as a mirror has last seen them in the source (cop*.go). These "copied offsets" lie
-// beside its "local" ones, and keep those from expiring until the mirror "releases" them. During a "drill", the rehearsal of a
-// fail-over to this cluster, they stay, so that the local offsets can be restored afterwards. A group that has only copied offsets and
-// settings is "hidden" from clients.
+// A group also stores the copied offsets and settings of a mirror (cop*.go). Package mirror defines its words. The copied offsets
+// lie beside the group's "local" ones, and keep those from expiring until the mirror "releases" them. They stay during a drill, so
+// that the local offsets can be restored afterwards. A group that has only copied offsets and settings is "hidden" from clients.
 //
 // The group asks its membership whether a client may commit, and whether a topic is subscribed. Each request or timer is one step of
 // the state machine. A step returns writes to the log (write.go), and actions such as responses (action.go). [Coordinator] runs the
@@ -27,9 +26,8 @@
 //
 // # Words
 //
-// A step runs under the group's lock, from Begin to End of the group's entry. It does no I/O, and collects its effects in fx, which End
-// carries out. "The log" is the group's partition of __consumer_offsets. A group is "dead" once it is deleted or has moved to another
-// broker. A label is a string by which the runtime finds groups, such as the name of a topic.
+// Package coordinator defines steps, their effects fx, labels and dead state machines. A step lasts from Begin to End of the group's
+// entry, and End carries out its effects. "The log" is the group's partition of __consumer_offsets.
 //
 //   - A classic group uses JoinGroup and SyncGroup, and one of its members computes the assignments.
 //   - In a consumer group (KIP-848), the coordinator computes them. Such a group can still have classic members.
@@ -40,8 +38,7 @@
 //   - A member's profile is what it has said about itself. Its target is the assignment that it should reach. Its progress is its
 //     epoch, its present items, and those that it has yet to revoke.
 //   - A pattern is a regular expression to which members subscribe. To resolve it is to find the topics that match.
-//   - A "job queue" is one that uses Gracchus's settings for work queues, and has an assignor of its own. A state is what the share
-//     coordinator stores for one partition of a share group: its progress there. The group "lists" the partitions that may have a
-//     state, in one of its records.
+//   - A job queue (package share) has an assignor of its own. A state is what the share coordinator stores for one partition of a
+//     share group: its progress there. The group "lists" the partitions that may have a state, in one of its records.
 //   - A job is a piece of the coordinator's work, such as a run of an assignor or a change of states. It is no record of a queue.
 package group

@@ -39,8 +39,8 @@ func (w *journalWrite) AppendTo(b *coordinator.BatchBuilder) {
 // journalWriteBytes keeps a write that combines the records of several events within the default max.message.bytes.
 const journalWriteBytes = 900 << 10
 
-// nextWriteLength returns the number of records for the next write. It takes as many whole steps as fit. A step is the group's handling of
-// one event, and its records should stay in one batch. j.maxBytes is set only after the log has refused a write as too large.
+// nextWriteLength returns the number of records for the next write. It takes as many whole steps as fit. The records of a step
+// should stay in one batch. j.maxBytes is set only after the log has refused a write as too large.
 func (j *journal) nextWriteLength() int {
 	fitting := j.countFitting(cmp.Or(j.maxBytes, journalWriteBytes))
 	for n := fitting; n > 0; n-- {

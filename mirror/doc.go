@@ -17,6 +17,7 @@
 //   - A partition stops following if it is diverged or stale. A diverged one has a fork. A stale one is compacted, and has
 //     missed tombstones or transaction markers.
 //   - A round is one periodic comparison of the two clusters.
+//   - A note is a broker setting in which a mirror records what has happened to it.
 //   - A copied offset (group.Copy) is the offset that a group had at the source in the last round, or -1 if it had none. The
 //     coordinator here stores it beside the group's own offset. The offsets of a queue are its start offsets.
 //

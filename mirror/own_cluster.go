@@ -19,8 +19,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file reads what this cluster knows about its mirrors: the settings in ZooKeeper, and the reports of the partitions'
-// leaders on their progress. The view is this broker's cache of the cluster's metadata.
+// This file reads what this cluster knows about its mirrors: the settings in ZooKeeper, and the reports of the partitions' leaders
+// on their progress. Package cluster defines the view.
 
 // leaderTimeout limits the wait for other brokers' reports, so that a broker that hangs does not block the work on other
 // partitions.

@@ -14,7 +14,7 @@ import (
 )
 
 // mirror.version 3 gave retention.ms, retention.bytes and the patterns of a mirror a new meaning, but stores them as before. So the
-// first broker of an upgrade gives each existing mirror a "note": a setting which says that it keeps the earlier rules. A wrong note is
+// first broker of an upgrade gives each existing mirror a note which says that it keeps the earlier rules. A wrong note is
 // dangerous: under the earlier rules, a mirror with its own retention loses all records that the source has deleted.
 //
 // The releases with the storage formats 10 to 13 have the new rules, but after a clean stop of all brokers they leave no sign of that

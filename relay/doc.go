@@ -12,7 +12,9 @@
 //     a half message. If the decision is late, the broker asks for it with a check, a record in the check topic.
 //   - A record is ready when it waits for neither a time nor a decision. It is pending until it is forwarded.
 //   - A held topic forwards nothing until an operator has confirmed its settings after a restore (hold.go).
-//   - The view is this broker's metadata of the cluster.
+//   - The named topics of a relay topic are its targets, and its alternate, failed and check topics.
+//
+// Package cluster defines the view.
 //
 // # Workers
 //

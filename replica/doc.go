@@ -5,17 +5,17 @@
 //
 // # Words
 //
-//   - The view is this broker's cache of the cluster's metadata. The store has the logs on this broker's disks.
+//   - The store has the logs on this broker's disks.
 //   - A role with goneErr belongs to a partition that was deleted, or whose log directory has failed.
 //   - A leadership lasts while this broker leads without interruption, and can span several leader epochs. To resign ends it early.
 //   - A watcher, such as a waiting fetch, is notified of a partition's changes.
-//   - A log's offset limit is stored ahead of its end, so that after a power failure it bounds the offsets that may be lost. An
-//     offset is covered if it is synced, or below that limit. Only covered offsets are acknowledged (cover.go).
-//   - A leader that may lack committed records reports a loss, and appends a gap: empty batches in place of their offsets (gap.go).
-//     The gap is unsettled until the transaction coordinators have ended the transactions that it may have cut (settle.go).
+//   - An offset is covered if it is synced, or below the log's offset limit. Only covered offsets are acknowledged (cover.go).
+//   - A leader that may lack committed records reports a loss, and appends a gap of empty batches (gap.go). The gap is unsettled
+//     until the transaction coordinators have ended the transactions that it may have cut (settle.go).
 //   - A follower objects if its leader tells it to truncate committed records (objection_follower.go).
-//   - Damage is a part of a log's files that fails a check.
-//   - The broker forwards the records of a relay topic to other topics, and keeps the state of that work in the topic's own log.
+//   - A relay topic keeps the state of its forwarding in its own log.
+//
+// Package cluster defines the view, package storage the offset limit, and package mirror the words of mirrors.
 //
 // # How an append becomes visible
 //
@@ -51,9 +51,7 @@
 // A follower of a tiered partition fetches only what the leader has on its disk (remote_start.go). After the loss of a tiered log, its
 // end is "unknown" until the leader or remote storage has shown it (unknown_end.go).
 //
-// In a mirror's copy, the leader itself appends the source's records (mirror.go). The copy "follows" meanwhile. It is "discarding"
-// while it drops records that the source lacks. In a "drill", it takes writes that are truncated afterwards. A "fenced" topic refuses
-// producers, because another cluster takes it over.
+// In a mirror's copy, the leader itself appends the source's records (mirror.go).
 //
 // # How a leadership moves
 //
@@ -63,9 +61,9 @@
 //
 // # How a replica that may have lost records is elected
 //
-// A log is "in doubt" if it may have lost records: after a reboot without a clean stop, or if it is shorter than expected or was
-// missing (doubt.go). Its replica does not lead before it has compared the logs of all replicas (elections.go). The election is
-// "pending" meanwhile. docs/design/elections.md has the rules.
+// A log is in doubt after a reboot without a clean stop, or if it is shorter than expected or was missing (doubt.go). Its replica
+// does not lead before it has compared the logs of all replicas (elections.go). The election is "pending" meanwhile.
+// docs/design/elections.md has the rules.
 //
 // # How a damaged replica heals
 //

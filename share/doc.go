@@ -25,7 +25,7 @@
 //   - An ordered queue delivers the records of each key one at a time. The first unfinished record of a key blocks the
 //     later ones, its successors.
 //   - A back-off is the wait of a failed record for its retry. A record expires when it is older than the group's time to live (TTL).
-//   - A dead letter is the message in the dead letter topic that is written before a record is archived.
+//   - A dead letter, or letter, is the message in the dead letter topic that is written before a record is archived.
 //   - A lease is the short time in which a leader may deliver records, after the share coordinator has confirmed its
 //     leadership. A check asks for that confirmation, and writes nothing.
 //   - A run is a range of consecutive offsets of one kind: records to deliver, expired records, or offsets to skip.

@@ -18,8 +18,7 @@ import (
 // describeTimeout limits the wait for other brokers.
 const describeTimeout = 2 * time.Second
 
-// GroupClient asks other brokers about share groups. Each question is a DescribeConfigs request, and its answer is a "report". It is
-// safe for concurrent use.
+// GroupClient asks other brokers about share groups. It reads their reports, and is safe for concurrent use.
 type GroupClient struct {
 	View   *cluster.View
 	Sender peer.Sender

@@ -4,10 +4,9 @@
 // transaction itself, and in version 2 (KIP-890) their leaders do that. docs/design/transactions.md has the design.
 //
 // Each transactional id is a pure state machine (transaction.go). Its state changes only when the record of the change is in
-// __transaction_state (record.go). [Coordinator] runs the state machines on the runtime of package coordinator. Once the decision to
-// commit or abort is stored, markerSender writes the transaction's markers to its partitions. A step is one call of a state machine. It
-// does no I/O, but adds writes and responses to fx, its effects, which the runtime carries out afterwards. __transaction_state is also
-// called the transaction log.
+// __transaction_state (record.go). [Coordinator] runs the state machines on the runtime of package coordinator. That package defines
+// steps, and their effects fx. Once the decision to commit or abort is stored, markerSender writes the transaction's markers to its
+// partitions. __transaction_state is also called the transaction log.
 //
 // A "transition" is a change of state that is being written. A producer gets epochs up to maxProducerEpoch. Then its epochs are
 // "used up", and it goes on with a new producer id, in epoch 0. No producer gets fencingEpoch. It is reserved, so that the end

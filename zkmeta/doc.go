@@ -16,12 +16,10 @@
 // ZooKeeper distinguishes missing data (nil, length -1 on the wire) from empty data
 // ([]byte{}), and so do Kafka's readers. This package keeps them apart, too.
 //
-// A node is a znode. A multi is a transaction of several operations, and a zxid is the number of a transaction. A nil watch sets
-// none. An entity is something with a configuration below /config, such as a topic or a user. A notification is a sequential node
-// that announces a change. A pattern says which resources an ACL is about: a type, and a literal name or a prefix.
+// A node is a znode. A nil watch sets none. A notification is a sequential node that announces a change.
 //
-// Fail-over (package failover) removes an unreachable broker before its session expires. A member is a registration of a broker
-// that takes part. A member votes against a suspect that it cannot reach, and an eviction deletes the suspect's registration.
+// Package zkproto defines multis and zxids, package dynconfig the entities below /config, and package acl the pattern of an ACL.
+// Package failover defines members, votes and suspects.
 //
 // Two helpers appear in most files. A tree, which each part of the Client embeds, sends operations to ZooKeeper: doOne sends one,
 // and getOrWatch reads a node that may be missing. A reader holds a JSON object and keeps the first error, which decode returns

@@ -1,6 +1,5 @@
-// Package acls keeps the cluster's ACLs in ZooKeeper, where Kafka keeps them, and caches them in this broker. Package security/acl uses
-// the cache to authorize requests. An ACL (acl.Binding) consists of a pattern, which names resources, and an entry, which allows or
-// denies an operation.
+// Package acls keeps the cluster's ACLs in ZooKeeper, where Kafka keeps them, and caches them in this broker. Package security/acl
+// uses the cache to authorize requests, and defines the pattern and the entry of an ACL.
 package acls
 
 import (

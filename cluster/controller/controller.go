@@ -8,18 +8,16 @@
 // at once. A batchSizer divides long work, so that a step stays short. The loop encodes each change once, and the outboxes share it
 // (docs/design/scale.md).
 //
-// Some words come from the packages election and failover. The ELR has the replicas that have left the ISR, but have all committed
-// records. A leader is waiting while it compares its log with the others, because it may have lost records. It confirms by responding
-// that it leads. A link is the network path between two brokers. A faulty broker has lost so many links that all count as broken. A
-// demoted broker gives up its leaderships because of broken links. An evicted broker seemed dead, so its registration was deleted, but
-// its ZooKeeper session goes on. These words are the controller's own:
+// Package election defines the words of elections, such as the ELR. Package failover defines links, and faulty, demoted and evicted
+// brokers. These words are the controller's own:
 //
 //   - A term is this broker's time as the controller. The type term holds its state, and only the loop uses it. Its parts, such as
 //     elector, mover and deleter, embed the type shared, whose field st is the controller's picture of the cluster. A claim identifies
 //     the election that began the term.
-//   - The writes of a term are fenced: they fail if another controller has been elected since. The exceptions are the write of
-//     /feature, and the deletion of an unreachable broker's registration.
-//   - A role is a partition's entry in LeaderAndIsr, and a stop is its entry in StopReplica.
+//   - The writes of a term are fenced (package zkmeta). The exceptions are the write of /feature, and the deletion of an unreachable
+//     broker's registration.
+//   - A role is a partition's entry in LeaderAndIsr, and a stop is its entry in StopReplica. A leader confirms by responding that it
+//     leads.
 //   - A change has new states of some partitions of one topic, for UpdateMetadata. A whole state has the states of all partitions.
 //   - A move is the reassignment of a partition, and its leavers are the replicas that it removes. A replica is abandoned if only
 //     a cancelled or replaced move has wanted it.

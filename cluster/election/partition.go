@@ -5,22 +5,21 @@
 // The controller calls it for every change of a partition's state. An elected replica that may have lost records calls it before it
 // leads.
 //
-// Three words come from package failover. A link is the network path between two brokers. An evicted broker seemed dead, so its
-// registration was deleted before its ZooKeeper session ended. A demoted broker should give up its leaderships because of broken links.
+// Package failover defines links and demoted brokers. Package storage defines offset limits, and logs that are in doubt or set back.
 // These are the words of elections:
 //
 //   - The ELR (eligible leader replicas, KIP-966) has the replicas outside the ISR that still have all committed records.
 //   - A clean election chooses a replica that has had all committed records. An unclean election chooses any live replica, and gives
 //     up the records that it lacks.
 //   - A replica is complete if it has all committed records. Of several incomplete ones, the most complete has the most of them.
-//   - A replica is in doubt if it may have lost records, for example in a power failure. If it is elected, it waits: it compares its
-//     log with the others before it leads.
+//   - If a replica in doubt is elected, it waits, and so does its partition: the replica compares its log with the others before it
+//     leads.
 //   - A replica is trusted if it once acknowledged all committed records, as the members of the ISR and the ELR have. It is intact if
 //     it is also not in doubt, and so is certainly complete. A trusted replica vouches if it has suffered nothing worse than a reboot.
 //   - A replica is available if it is online, and its broker is not shutting down.
-//   - A loss is a range of offsets whose committed records may be gone. The leader covers it with a gap, an empty batch, so that no new
-//     record gets these offsets. A replica's limit is an offset above all that it has acknowledged.
-//   - Two logs fork if they have different records from some offset on. A log was set back if it has returned to an older state.
+//   - A loss is a range of offsets whose committed records may be gone. The leader covers it with a gap, an empty batch, so that no
+//     new record gets these offsets. A replica's limit is the offset limit of its log.
+//   - Two logs fork if they have different records from some offset on.
 package election
 
 import (

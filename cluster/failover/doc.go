@@ -25,7 +25,7 @@
 //   - A link is the network path between two brokers. A broker is faulty if all its links count as broken.
 //   - The controller demotes a broker with broken links: it moves that broker's leaderships away.
 //   - A member whose registration has ended is fenced. It serves no clients until it has registered again, and the controller has
-//     sent its roles: the partitions that it leads and follows.
+//     sent its roles (package replica).
 //   - A broker is confirmed while nobody is about to replace it. Only then may it acknowledge a record that no other replica has. The
 //     confirmation is a lease, which expires unless probes or a read of ZooKeeper renew it.
 package failover

@@ -1,6 +1,5 @@
 // Package logend asks brokers where the logs of their replicas end. After a power failure or the loss of a disk, this shows which
-// replica has the most records, whether or not it is the leader. A replica is in doubt if its log may have lost records. If such a
-// replica is elected, it waits before it leads, because other replicas may have those records.
+// replica has the most records, whether or not it is the leader.
 //
 // It first asks with OffsetForLeaderEpoch, to which Gracchus responds with the end offset and the epoch of the last record. Kafka
 // and earlier releases of Gracchus give no such answer. They are then asked with ListOffsets, which gives only the offset.

@@ -1,7 +1,6 @@
 // Package peer sends requests to the brokers of the cluster, including this one, and returns their responses. A Pool keeps the
-// connections, and its method Send sends a request. "The view" is this broker's metadata cache. A link sends the requests for one
-// broker and Purpose, from a queue and over one connection. A call is a request with a channel for its result. A probe is a small
-// request that checks whether a broker is alive.
+// connections, and its method Send sends a request. A link sends the requests for one broker and Purpose, from a queue and over one
+// connection. A call is a request with a channel for its result. Package cluster defines the view, and package failover the probes.
 package peer
 
 import (

@@ -20,8 +20,8 @@ import (
 // source's settings. One of the topic's settings is its mirror state, for example "following" while the mirror copies records. A
 // client can only request another state (see mirror_states.go).
 //
-// This cluster can also be the source of a mirror that runs elsewhere. A topic here then has the state "fenced" while it refuses
-// producers because its copy is taking over.
+// This cluster can also be the source of a mirror that runs elsewhere. A topic here then has the state "fenced" while its copy takes
+// over.
 
 // StoredTopic is a topic in ZooKeeper.
 type StoredTopic struct {

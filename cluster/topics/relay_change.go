@@ -8,9 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 )
 
-// This file works out what a change of settings means for a relay topic. A route is a setting with a target in its name, and a
-// filter for the records in its value. A few other settings have a target as their value, such as the topic for the records that
-// cannot be forwarded.
+// This file works out what a change of settings means for a relay topic. The setting of a route has the target in its name, and the
+// condition in its value. A few other settings have a target as their value, such as the failed topic.
 
 // overridesChange is a change of the overrides of any topic, whether or not it is a relay topic.
 type overridesChange struct {

@@ -20,9 +20,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// A relay topic can hold a record back: a "half message" waits for a commit or rollback, and a "timer" waits for its time. A timer with
-// an id can be cancelled. Such a commit, rollback or cancel is a "decision". It is a record too, and must reach the same partition as
-// the record that it decides.
+// A decision (package relay) on a half message or a timer is a record too, and must reach the same partition as the record that it
+// decides.
 
 // checkRelayExpansion refuses new partitions for a relay topic where they would do harm. Producers choose the partition by the
 // key, so new partitions send a key to another partition than before. That is harmful in two cases:

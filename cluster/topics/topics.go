@@ -2,11 +2,11 @@
 // topics' znodes, which any broker may do. The controller sees the change, elects leaders,
 // and deletes replicas.
 //
-// It enforces the operator's rules for topics (package topicrules). A rule covers the topics whose names match. It can bound their
-// settings, and protect them from changes that delete records. A "loss" is a text that says how a change would do that.
+// It enforces the operator's rules for topics (package topicrules). A "loss" here is a text that says how a change would delete
+// records.
 //
-// Relay topics, tiered topics and the copies of mirrors need further checks. The overrides of a topic are the settings in which it
-// differs from the broker's defaults. The view is this broker's metadata cache.
+// Relay topics, tiered topics and the copies of mirrors need further checks. Packages relay, tiering and mirror define their words.
+// Package config defines overrides, and package cluster the view.
 package topics
 
 import (

@@ -1,9 +1,7 @@
 // Package mirrorconfig has the settings of mirrors and of their topics. It is not a promised API.
 //
-// Package mirror defines the words of mirrors. In short: a switch promotes the copies, so that they stop following the source and take
-// writes. A drill rehearses a switch, and its writes are discarded afterwards. A fork is the first offset at which a log differs from
-// the source's. A mirror is defined in the cluster-wide dynamic configuration, by settings with names like
-// gracchus.mirror.<name>.<key>. Each of its topics has two settings: the name of the mirror, and a state.
+// Package mirror defines the words of mirrors. A mirror is defined in the cluster-wide dynamic configuration, by settings with names
+// like gracchus.mirror.<name>.<key>. Each of its topics has two settings: the name of the mirror, and a state.
 package mirrorconfig
 
 import (

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// A "note" records what has happened to a mirror, while its definition has what the operator has asked for. Notes are stored
-// beside the definitions, as gracchus.note.mirror.<name>.<key>. Their names do not begin with Prefix, because brokers of earlier
-// releases stop a mirror that has an unknown key there. Those brokers store a note, and ignore it.
+// A mirror's definition has only what the operator has asked for. Its notes are stored beside it, as
+// gracchus.note.mirror.<name>.<key>. Their names do not begin with Prefix, because brokers of earlier releases stop a mirror that
+// has an unknown key there. Those brokers store a note, and ignore it.
 
 const notePrefix = "gracchus.note.mirror."
 

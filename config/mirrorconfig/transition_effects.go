@@ -19,8 +19,7 @@ func follow(t Topic, c change) (Topic, error) {
 	return Topic{Mirror: c.wanted.Mirror, State: Following, Stopped: t.Stopped}, nil
 }
 
-// discardFromForks stores the forks that the client names. Their partitions must be "diverged": they have records that the source
-// lacks.
+// discardFromForks stores the forks that the client names. Their partitions must be diverged.
 func discardFromForks(t Topic, c change) (Topic, error) {
 	forks, err := ParseForks(c.wanted.Forks)
 	if err != nil {

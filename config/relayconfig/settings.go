@@ -1,8 +1,7 @@
 // Package relayconfig parses the settings of relay topics, and the conditions of their routes.
 // docs/reference/settings.md and docs/reference/relay.md describe them for users.
 //
-// A relay topic forwards each record to the targets of the routes that it matches. A record is "pending" until that is done. A "half
-// message" is a record that waits for its producer's commit. The broker asks for that decision by writing a "check" to a topic.
+// Package relay defines the words of relay topics.
 package relayconfig
 
 import (

@@ -1,5 +1,5 @@
-// Package remoteconfig has the settings of tiered storage, which uploads segments as objects to a store: a folder or an S3 bucket.
-// Other projects cannot rely on the API of this package.
+// Package remoteconfig has the settings of tiered storage. Package tiering defines its words. Other projects cannot rely on the API
+// of this package.
 package remoteconfig
 
 import (

@@ -1,5 +1,5 @@
-// Package ruleconfig has the names of the settings of the rules for topics. A rule selects topics by name, and can protect them, or set
-// bounds for their partitions, replicas and settings. Package cluster/topicrules parses the rules.
+// Package ruleconfig has the names of the settings of the rules for topics. Package cluster/topicrules parses the rules, and defines
+// their words.
 package ruleconfig
 
 import (

@@ -1,7 +1,6 @@
 // Package header names and parses the record headers with which producers use a relay topic. The names and values of the headers are
-// stable, but other projects cannot rely on the Go API of this package. A relay topic forwards each record to other topics when it is
-// due. A "half message" waits for a "decision": a later record with the same id that commits it or rolls it back. A decision can also
-// cancel a delayed record. A "check" is a record with which the broker asks for a late decision.
+// stable, but other projects cannot rely on the Go API of this package. Package relay defines the words of relay topics, such as
+// "decision" and "check".
 package header
 
 import (

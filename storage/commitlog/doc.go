@@ -26,9 +26,8 @@
 // truncation removes them. An offset numbers a record, and a position is a byte in a segment's file.
 // A log's base offset is where its first local segment begins.
 //
-// Package storage defines the words of log directories, package tiering those of uploads, and package mirror those of mirrors. Two are
-// frequent here. The "reserve" is disk space that is held back for a full disk, and the [Priority] of an append says how much of it the
-// append may use. Records are "set aside" if a truncation saves them in a file for the operator.
+// Package storage defines the words of log directories, package tiering those of uploads, and package mirror those of mirrors. The
+// [Priority] of an append says how much of the disk's reserve the append may use.
 //
 // # Parts
 //

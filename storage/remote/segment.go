@@ -2,8 +2,7 @@
 // table that these records build, and the rules that choose segments to read and to delete. It does no I/O. Package objects
 // stores the segments. Package tiering uploads them, and defines the words of uploads.
 //
-// A segment is finished if its upload is complete (CopyFinished). A log's lineage says which leader epoch wrote which of its offsets. A
-// segment belongs to a log if both have the same epochs at its offsets. After an unclean election, some segments may not.
+// A segment belongs to a log if its epochs agree with the log's lineage. After an unclean election, some segments may not.
 package remote
 
 import (

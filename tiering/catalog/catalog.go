@@ -1,10 +1,10 @@
 // Package catalog reads and writes the topic __remote_log_metadata, which lists the segments in tiered storage.
 //
-// The catalog is a client of that topic, so the topic's leaders may be Kafka brokers. All records about one tiered partition are in one
-// partition of the topic, its "metadata partition". The catalog begins to fetch a metadata partition when a caller first needs it. From
-// the records it builds one table of segments for each tiered partition. Write does not change a table directly. It produces records,
-// and waits until the catalog has read them back. That way all brokers apply the records in the same order. The view is this broker's
-// picture of the cluster, as the controller has announced it.
+// The catalog is a client of that topic, so the topic's leaders may be Kafka brokers. All records about one tiered partition are in
+// one partition of the topic, its "metadata partition". The catalog begins to fetch a metadata partition when a caller first needs
+// it. From the records it builds one table of segments for each tiered partition. Write does not change a table directly. It
+// produces records, and waits until the catalog has read them back. That way all brokers apply the records in the same order.
+// Package cluster defines the view.
 package catalog
 
 import (

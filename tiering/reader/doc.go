@@ -1,6 +1,5 @@
-// Package reader reads the records that only tiered storage has. A partition's table, which comes from the catalog, lists its remote
-// segments. A segment belongs to the log as far as it agrees with the log's lineage, which says which leader epoch wrote which offsets.
-// A segment's manifest says how it is stored.
+// Package reader reads the records that only tiered storage has. Package tiering defines tables and lineages, and package objects
+// the manifests. A segment belongs to the log as far as it agrees with the log's lineage.
 //
 // # Runs
 //

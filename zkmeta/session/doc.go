@@ -13,8 +13,8 @@
 // server can confirm that a session has expired. If there is no connection for too long, the event TimedOut therefore warns that it
 // may have.
 //
-// A call is one operation in progress, and a group is a list of calls that are sent together. The dispatcher is the one goroutine that
-// runs all callbacks. A multi is a transaction of several operations. A zxid numbers a transaction, and an xid a request.
+// A call is one operation in progress, and a group is a list of calls that are sent together. The dispatcher is the one goroutine
+// that runs all callbacks. An xid numbers a request. Package zkproto defines multis and zxids.
 //
 // Package zkproto implements the wire protocol, for this client and for the broker's embedded ZooKeeper server.
 // go-zookeeper is used only in tests.

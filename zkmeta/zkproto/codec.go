@@ -1,6 +1,7 @@
-// Package zkproto implements ZooKeeper's client protocol: frames, the records of all
-// requests and responses, watch events and error codes. Each record can be encoded and
-// decoded, so the package serves both clients and servers.
+// Package zkproto implements ZooKeeper's client protocol: frames, the records of all requests and responses, watch events and error
+// codes. Each record can be encoded and decoded, so the package serves both clients and servers.
+//
+// A multi is a transaction of several operations. A zxid is the number of a transaction.
 //
 // The encoding is the binary form of Hadoop's "jute": big-endian integers, one byte for a boolean, and a 32-bit length before
 // strings, byte buffers and vectors, where -1 means null. Fields are in the order of ZooKeeper's zookeeper.jute. There are no

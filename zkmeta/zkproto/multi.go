@@ -1,8 +1,8 @@
 package zkproto
 
-// A "multi" is a ZooKeeper transaction of several writes, and a "multiRead" is a batch of reads. Their lists have no length on the
-// wire. Each element follows a header, and a last header marks the end. The package's generic encoder cannot handle such lists. So the
-// method fields returns a codec here: an encode and a decode function.
+// A multi has a list of writes, and a "multiRead" a list of reads. These lists have no length on the wire. Each element follows a
+// header, and a last header marks the end. The package's generic encoder cannot handle such lists. So the method fields returns a
+// codec here: an encode and a decode function.
 
 // Operation is one part of a multi or multiRead.
 type Operation struct {

@@ -11,9 +11,9 @@
 // undo, and a hundred waiting writers share one fsync. Each connection has a goroutine that reads and one that writes
 // (conn.go), so a slow client delays no other client.
 //
-// A connection is internal if it comes from the process that embeds the server, and external otherwise. A zxid is the number of a
-// transaction. A multi is a transaction of several operations. A container is a node that is deleted once its last child is gone.
-// Points in time are time.Durations since the start of the server.
+// A connection is internal if it comes from the process that embeds the server, and external otherwise. A container is a node that
+// is deleted once its last child is gone. Points in time are time.Durations since the start of the server. Package zkproto defines
+// multis and zxids.
 package zkserver
 
 import (

@@ -1,7 +1,5 @@
-// Package compare plans the work of a mirror. It compares descriptions of both clusters, and returns the changes for this one. It does
-// no I/O. "Here" is this cluster, and "there" is the source. A copy "follows" while it gets the records of its "original", the source's
-// topic. At a "switch" the copy is "promoted": it stops following, and takes writes. A "fenced" topic refuses producers, because the
-// other cluster has taken it over.
+// Package compare plans the work of a mirror. It compares descriptions of both clusters, and returns the changes for this one. It
+// does no I/O. Package mirror defines the words of mirrors. "There" means the source.
 //
 // No change deletes a topic or a group, because a source silently leaves out what the mirror's user may not see.
 package compare

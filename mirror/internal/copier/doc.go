@@ -1,7 +1,5 @@
-// Package copier copies records from a mirror's source cluster into the partitions that this broker leads. "Here" is this cluster. A
-// partition is "diverged" if its log differs from the source's, from the offset that is called the "fork". It is "stale" if it is
-// compacted, and has missed a tombstone or a marker. To "promote" a topic ends the copying, and lets it take writes. A mirror with its
-// "own retention" keeps the records that the source deletes.
+// Package copier copies records from a mirror's source cluster into the partitions that this broker leads. Package mirror defines
+// the words of mirrors. A mirror with its "own retention" keeps the records that the source deletes.
 //
 // A [Copier] finds each partition's leader at the source, and hands the partition to the fetcher for that broker. The fetcher has one
 // fetch session, whose partitions are its "members". It compares both logs before it appends (rules.go). After any error it hands the

@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
-// This file decides whether the source's batches continue the log "here", in this cluster. It does no I/O. An error from
-// source.Stop stops the copy of a partition, and gives the operator the reason.
+// This file decides whether the source's batches continue the log here. It does no I/O. An error from source.Stop stops the copy of
+// a partition, and gives the operator the reason.
 
 // tail describes the end of a log here.
 type tail struct {

@@ -1,6 +1,5 @@
-// Package source reads the cluster from which a mirror copies, its source. It never writes there. "Here" and "we" mean this cluster.
-// The "original" of a copy is the source's topic. To "promote" a copy ends the copying, and lets it take writes. A "queue" is a share
-// group.
+// Package source reads the cluster from which a mirror copies. It never writes there. Package mirror defines the words of mirrors.
+// "We" means this cluster.
 package source
 
 import (

@@ -1,7 +1,5 @@
-// Package mirrorstatus has what brokers report about mirrors. "Here" is this cluster. A copy "follows" while it gets the source's
-// records. At a "switch" it is "promoted": it stops following, and takes writes. A "drill" rehearses a switch, and discards its writes
-// afterwards. A "fork" is the offset from which a log differs from the source's. A "round" is one comparison of the two clusters.
-// mirror.version is a feature level, which says what a broker's mirrors can do.
+// Package mirrorstatus has what brokers report about mirrors. Package mirror defines their words. mirror.version is a feature level,
+// which says what a broker's mirrors can do.
 package mirrorstatus
 
 // The names of the reports.

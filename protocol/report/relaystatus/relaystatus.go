@@ -1,10 +1,7 @@
-// Package relaystatus describes what the leader of a relay partition reports about it. The leader forwards each record to its target
-// topics. A "timer" is a record that waits until it is due. A "half message" is a record that waits for its producer's decision to
-// commit or roll back.
+// Package relaystatus describes what the leader of a relay partition reports about it. Package relay defines the words of relay
+// topics.
 //
-// If no decision on a half message comes, the leader asks for one with a record that is called a check. The records to forward
-// to one target partition wait in a queue. A record that cannot be forwarded goes to the "failed topic", which the settings of
-// the relay topic name.
+// A "queue" here has the records to forward to one target partition.
 package relaystatus
 
 // ConfigName is the report on a relay topic. It has a [Partition] for each partition that the broker leads.

@@ -1,8 +1,6 @@
-// Package replicastatus has what brokers report about replicas that may have lost records, and about the partitions that wait because
-// of them. docs/design/elections.md has the rules. The package also has the reports on damage, which is a part of a file that fails a
-// check, and on replicas that are still to be deleted. The "scrubber" reads all logs in the background to find damage. The "ELR" has
-// the replicas outside of the ISR that have all committed records. A report is a read-only setting that a client requests by name with
-// DescribeConfigs. A "command" is a report that also makes the broker act.
+// Package replicastatus has what brokers report about replicas that may have lost records, and about the partitions that wait
+// because of them. docs/design/elections.md has the rules. The package also has the reports on damage, and on replicas that are
+// still to be deleted. Package election defines the ELR, and package report the commands.
 package replicastatus
 
 // Doubt says why a replica's log may lack records that the replica has acknowledged. A higher value is a stronger doubt.

@@ -1,5 +1,5 @@
-// Package sharestatus describes what the leader of a partition reports about a share group. A report is a read-only setting that is
-// requested by name with DescribeConfigs. A "command" is a report that also makes the broker act.
+// Package sharestatus describes what the leader of a partition reports about a share group. Package share defines the words of
+// queues, and package report the commands.
 //
 // A leader loads a partition's state at the group's first fetch at the latest. Until then the report
 // does not have the partition, and a client should count the partition's whole lag as Ready.

@@ -1,5 +1,5 @@
-// Package tierstatus describes what the leader of a tiered partition reports about the uploads of its segments. The "store" is the
-// remote storage that gets them, such as an S3 bucket.
+// Package tierstatus describes what the leader of a tiered partition reports about the uploads of its segments. Package tiering
+// defines the words of uploads.
 package tierstatus
 
 // ConfigName is the report on a tiered topic. It has a [Partition] for each partition that the broker leads.

@@ -1,9 +1,6 @@
 // Package machine is the state machine that decides what the leader of one relay partition does next.
 //
-// The leader forwards each record, the original, to the topics that its routes select, the targets. A timer is a record that first
-// waits for its due time. A half message waits for a decision: a later record that commits it, rolls it back or cancels it. If none
-// comes, the leader asks for one with a check, a record in the check topic. A record is ready when it no longer waits. The failed topic
-// collects what cannot be forwarded. The state has only the location of each record: the offset of its bytes, the payload, in the log.
+// Package relay defines the words of relay topics. Package state defines the payload of a record, and its location.
 //
 // A Machine has no goroutine, clock or network. Its caller passes in the time, carries out the
 // returned effects, and reports their results. The Machine reads and appends to the partition's log

@@ -1,7 +1,5 @@
-// Package state holds what the leader of a relay partition knows. That leader forwards each record to target topics, or else to the
-// failed topic. A timer is a record that first waits for its due time. A half message waits for a decision: a commit, a rollback or a
-// cancel. A check is a record that asks for a late decision. A record is pending while it waits, and ready afterwards. The state
-// consists of:
+// Package state holds what the leader of a relay partition knows. Package relay defines the words of relay topics. A record is
+// pending here only until it is ready. The state consists of:
 //
 //   - the position up to which the log is read;
 //   - the timers and half messages that wait, in a table whose indexes are called slots;

@@ -4,10 +4,9 @@
 // caller passes in an [Input] with the time, the settings and the offsets of the log. After each event it takes the
 // [Effects] and carries them out. Their results are further events. Times are durations since any fixed moment.
 //
-// Package share defines the words of share groups. Three are frequent here. A "check" asks the share coordinator whether this leader's
-// epochs are still valid, and writes nothing. An "ordered queue" delivers the records of each key one at a time, and the later records
-// of a key are "successors". The state machine has a "queue" (package queue) with the delivery states of the records. Those below its
-// Start are done, and those from its End on were never delivered. The machine adds what surrounds the queue:
+// Package share defines the words of share groups. The state machine has a "queue" (package queue) with the delivery states of the
+// records. Those below its Start are done, and those from its End on were never delivered. The machine adds what surrounds the
+// queue:
 //
 //   - store.go loads the queue from the share coordinator, and writes its changes;
 //   - lease.go says how long the leader may deliver records without asking the share coordinator;

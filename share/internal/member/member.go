@@ -1,7 +1,6 @@
-// Package member decides when one member of a share group gets an exclusive delivery: one record, while the member holds no other
-// record on any broker. If the member then crashes or stops, that record is to blame. [Need] lists the two reasons for such a delivery,
-// an "extra" delivery and an "abandoned" record. A broker prepares it with a "claim", which asks all brokers to give the member no
-// other records (claim.go). An "attempt" is one try of a fetch to acquire records. A "new" member has had no record from any broker.
+// Package member decides when one member of a share group gets an exclusive delivery. Package share defines the words of share
+// groups. [Need] lists the two reasons for such a delivery: an extra delivery, and an abandoned record. A broker prepares the
+// delivery with a claim (claim.go). A "new" member has had no record from any broker.
 //
 // [Machine] is a pure state machine: it has no lock, goroutine, clock or I/O. Each method is an event, and returns what the caller
 // must do. Times are durations since any fixed moment. The files in testdata show typical sequences.

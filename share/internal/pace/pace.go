@@ -1,6 +1,6 @@
-// Package pace measures how fast one member of a share group finishes its jobs, for the setting gracchus.prefetch=auto. A job is the
-// processing of one record. A slow member should hold one record at a time, so that idle members get the others. A fast member should
-// hold many, to save requests. The package decides two things:
+// Package pace measures how fast one member of a share group finishes its jobs, for the setting gracchus.prefetch=auto. A slow
+// member should hold one record at a time, so that idle members get the others. A fast member should hold many, to save requests.
+// The package decides two things:
 //
 //   - The limit is how many records the member may hold. It is measured in rounds. A round begins with a delivery, and ends when
 //     the member has finished as many records as it held then. The length of the round sets the next limit.

@@ -1,9 +1,6 @@
-// Package queue has the states of the records of one share-partition: which records a share group has finished, which its members have
-// acquired, and which wait. Package share defines the words of share groups. Here, a "holder" is the share session that has a record's
-// lock, and a "phase" is a record's delivery state, such as acquired or archiving. "New" records are those from [Queue.End] on, which
-// were never delivered. A "back-off" is the wait of a failed record for its retry. A record is "done" when it is acknowledged or
-// archived. A "session lock" lasts as long as the member's session. An "exclusive" delivery is all that its member holds, and an
-// "extra" delivery is one beyond the delivery limit.
+// Package queue has the states of the records of one share-partition: which records a share group has finished, which its members
+// have acquired, and which wait. Package share defines the words of share groups. Here, a "phase" is a record's delivery state, such
+// as acquired or archiving. "New" records are those from [Queue.End] on, which were never delivered.
 //
 // The package is pure: it has no goroutine, clock or I/O. Times are durations since any fixed moment.
 // The caller reads the log ([Queue.Acquirable], [Queue.Acquire]), stores changes ([Queue.BeginWrite],
@@ -15,8 +12,7 @@
 //   - The spans, which are ranges of offsets with the same state, have the records in flight. There are few spans, so
 //     each change can afford a pass over all of them (normalize).
 //   - The backlog has the records that wait for a retry (backlog.go). A fetch moves the due ones to the spans.
-//   - In an ordered queue, which has gracchus.order=key, the key index has the records that wait for an earlier record with their key
-//     (order.go). They are "blocked", and are the "successors" of that record.
+//   - In an ordered queue (gracchus.order=key), the key index has the blocked successors (order.go).
 //   - An ordered queue that was just loaded keeps the stored records in order.awaitingKeys, until it has read their keys.
 //
 // A record is given up when it has failed as often as the delivery limit allows. If a member crashes or stops while it holds several

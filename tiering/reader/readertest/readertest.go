@@ -1,5 +1,5 @@
-// Package readertest is tiered storage in memory for the tests of reads: a bucket with faults, and a catalog.
-// The catalog has a table for each partition, which lists the partition's remote segments.
+// Package readertest is tiered storage in memory for the tests of reads: a bucket with faults, and a catalog. Package tiering
+// defines the catalog's tables.
 package readertest
 
 import (
