@@ -69,7 +69,7 @@ func (t *Table) find(l Lineage, offset int64) (s *Segment, last int64) {
 	// No segment has the offset in the epoch that the log assumes. But the log's lineage may place the start of an epoch too
 	// late: a replica takes the start from the first batch that it receives in that epoch, and compaction may have removed the
 	// epoch's earlier batches. So a segment that has the offset in another epoch can still belong to the log.
-	return t.findAcrossGap(l, offset)
+	return t.findAcrossHole(l, offset)
 }
 
 // lastInLog returns the last offset of s that belongs to the log. Usually that is LastShared. But if find also chooses s for the offset

@@ -4,8 +4,8 @@ package remote
 // offsets for which that fails because of compaction.
 //
 // A replica learns of an epoch from the epoch's first batch. Suppose that epoch 7 began at offset 100, and compaction has removed the
-// offsets 100 to 119, leaving a hole, which this file calls a gap. A replica that was filled afterwards believes that epoch 7 began at
-// 120. It looks for offset 110 in an earlier epoch, but the remote segment has that offset in epoch 7:
+// offsets 100 to 119, leaving a hole. A replica that was filled afterwards believes that epoch 7 began at 120. It looks for
+// offset 110 in an earlier epoch, but the remote segment has that offset in epoch 7:
 //
 //	offsets               90-99  100-119  120-129
 //	epoch in the segment  6      7        7
@@ -15,17 +15,17 @@ package remote
 // also share the history before that offset. If the segment ends before 120, it is enough that the log agrees with a segment that
 // continues it.
 
-// findAcrossGap is called when no segment has the offset in the epoch that the log assumes. It returns a segment that has the offset
+// findAcrossHole is called when no segment has the offset in the epoch that the log assumes. It returns a segment that has the offset
 // in another epoch and still belongs to the log. It also returns the segment's last offset that belongs to the log. If there is no
 // such segment, it returns nil and −1. The caller holds mu.
-func (t *Table) findAcrossGap(l Lineage, offset int64) (*Segment, int64) {
+func (t *Table) findAcrossHole(l Lineage, offset int64) (*Segment, int64) {
 	// First look for a segment that agrees with the log on a later offset.
 	for s := range t.segmentsWith(offset) {
 		if last := l.LastShared(s); last >= offset {
 			return s, last
 		}
 	}
-	// Then look for a segment that ends inside the gap, and whose continuation agrees with the log.
+	// Then look for a segment that ends inside the hole, and whose continuation agrees with the log.
 	for s := range t.segmentsWith(offset) {
 		if t.leadsInto(l, s) {
 			return s, s.End
@@ -38,7 +38,7 @@ func (t *Table) findAcrossGap(l Lineage, offset int64) (*Segment, int64) {
 //
 // Could s have records that an unclean election has discarded, say 0 to 99, while a segment of the log begins at 100 by chance? No:
 // leaders upload in the order of offsets, so the table would also have the log's own segment for 0 to 99. Table.find would have
-// returned that one, without looking across a gap.
+// returned that one, without looking across a hole.
 func (t *Table) leadsInto(l Lineage, s *Segment) bool {
 	for s = t.successor(s); s != nil; s = t.successor(s) {
 		if l.LastShared(s) >= 0 {
@@ -62,16 +62,16 @@ func (t *Table) successor(s *Segment) *Segment {
 // lastOffsetInLog returns the last offset of s that belongs to the log, but at most wantedLast. Retention uses it to measure how much
 // s adds to the log's offsets from wantedFirst to wantedLast. The caller holds mu.
 //
-// Comparing epochs can give too low a result. Suppose that s has the offsets 90 to 110, all of them wanted, and that the gap begins at
-// 100. LastShared then returns 99. So the method asks find about the rest of s, from 100 on. find looks across the gap, and returns s
+// Comparing epochs can give too low a result. Suppose that s has the offsets 90 to 110, all of them wanted, and that the hole begins at
+// 100. LastShared then returns 99. So the method asks find about the rest of s, from 100 on. find looks across the hole, and returns s
 // and 110.
 func (t *Table) lastOffsetInLog(l Lineage, s *Segment, wantedFirst, wantedLast int64) int64 {
 	last := l.LastShared(s)
 	firstOfRest := max(last+1, wantedFirst, s.Start)
 	restIsWanted := firstOfRest <= min(s.End, wantedLast)
 	if restIsWanted {
-		if chosen, lastAcrossGap := t.find(l, firstOfRest); chosen == s {
-			last = lastAcrossGap
+		if chosen, lastAcrossHole := t.find(l, firstOfRest); chosen == s {
+			last = lastAcrossHole
 		}
 	}
 	return min(last, wantedLast)

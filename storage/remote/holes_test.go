@@ -2,7 +2,7 @@ package remote
 
 import "testing"
 
-func TestReplicasDisagreeAboutGaps(t *testing.T) {
+func TestReplicasDisagreeAboutHoles(t *testing.T) {
 	// Compaction has removed the offsets 10 to 34. Then the second replica was filled from the first.
 	original, moved := Lineage{[]Epoch{{0, 0}, {1, 10}, {2, 30}}, 50}, Lineage{[]Epoch{{0, 0}, {2, 35}}, 50}
 	for name, c := range map[string]struct {
@@ -10,8 +10,8 @@ func TestReplicasDisagreeAboutGaps(t *testing.T) {
 		ends             []int64
 	}{
 		"one segment":                    {original, moved, []int64{49}},
-		"a segment ends in the gap":      {original, moved, []int64{14, 49}},
-		"segments are within the gap":    {original, moved, []int64{9, 19, 29, 32, 49}},
+		"a segment ends in the hole":      {original, moved, []int64{14, 49}},
+		"segments are within the hole":    {original, moved, []int64{9, 19, 29, 32, 49}},
 		"the moved replica has uploaded": {moved, original, []int64{34, 49}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -47,7 +47,7 @@ func TestEpochBeginsTooEarly(t *testing.T) {
 	}
 }
 
-func TestForeignSegmentFillsNoGap(t *testing.T) {
+func TestForeignSegmentFillsNoHole(t *testing.T) {
 	l := Lineage{[]Epoch{{0, 0}, {2, 10}}, 30}
 	foreign, own, next := segmentOf(0, 19, Epoch{0, 0}), segmentOf(5, 19, Epoch{0, 5}, Epoch{2, 10}), segmentOf(20, 29, Epoch{2, 20})
 	if s, _ := tableOf(foreign, own, next).Find(l, 10); s == nil || s.ID != own.ID {
