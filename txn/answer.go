@@ -161,7 +161,8 @@ func (c *Coordinator) doomAll(ctx context.Context, p *partition, q *questions) e
 	return nil
 }
 
-// doomRequest returns the request that dooms the transaction, or nil if that has no partition with a gap.
+// doomRequest returns the request that dooms the transaction, or nil if that has no partition with a gap. Such a partition
+// refuses transactions until the gap is settled, and ClosedMS says for how long it has done so.
 func (t *transaction) doomRequest(q *questions) *request {
 	if t.state != Ongoing {
 		return nil
@@ -182,7 +183,8 @@ func (t *transaction) doomRequest(q *questions) *request {
 // doom makes sure that the open transaction cannot commit, if it may have lost records in the request's partitions. The transaction
 // stays open until its producer aborts it or it times out. An abort by the coordinator would fence the producer.
 func (t *transaction) doom(now time.Time, r *request, fx *effects) {
-	// A transaction that began after the partition had stopped accepting transactions has lost nothing there.
+	// A transaction that began after the partition had stopped accepting transactions has lost nothing there. The times
+	// can be compared only if this broker's clock has set both.
 	isLater := t.beganHere && t.startMS > r.beganBeforeMS
 	switch {
 	case t.pendingTransition != nil:

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 )
 
-// processorLimit is the highest usual value of GOMAXPROCS, or 0 if there is no limit.
+// processorLimit is the highest GOMAXPROCS, without the processor that is added for naps. It is 0 if there is no limit.
 var processorLimit atomic.Int64
 
 // LimitProcessors lowers GOMAXPROCS to n if it is higher. The limit stays when the container gets more processors later.
