@@ -10,8 +10,8 @@ func TestReplicasDisagreeAboutHoles(t *testing.T) {
 		ends             []int64
 	}{
 		"one segment":                    {original, moved, []int64{49}},
-		"a segment ends in the hole":      {original, moved, []int64{14, 49}},
-		"segments are within the hole":    {original, moved, []int64{9, 19, 29, 32, 49}},
+		"a segment ends in the hole":     {original, moved, []int64{14, 49}},
+		"segments are within the hole":   {original, moved, []int64{9, 19, 29, 32, 49}},
 		"the moved replica has uploaded": {moved, original, []int64{34, 49}},
 	} {
 		t.Run(name, func(t *testing.T) {
