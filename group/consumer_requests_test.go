@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/internal/testkit/isolate"
 	"github.com/gracchus-mq/gracchus/internal/testkit/pools"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
@@ -144,6 +145,9 @@ func TestFloodOfJoinsLeavesRoomForOtherGroups(t *testing.T) {
 
 func TestConsumerMemorySize(t *testing.T) {
 	race.Skip(t, "it measures memory")
+	if isolate.Rerun(t) {
+		return
+	}
 	for _, c := range []struct{ groups, members, topics int }{{1, 2000, 1}, {1, 10, 100}, {500, 1, 0}} {
 		h := newConsumerHost(t)
 		h.fill("first", 1, max(c.topics, 1)) // creates the topics

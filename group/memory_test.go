@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/isolate"
 	"github.com/gracchus-mq/gracchus/internal/testkit/pools"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -19,6 +20,9 @@ func TestMemorySize(t *testing.T) {
 		t.Skip("it fills the heap")
 	}
 	race.Skip(t, "it measures memory, in one goroutine")
+	if isolate.Rerun(t) {
+		return
+	}
 	limits := settingsForTests().Limits
 	now := time.Now()
 	respond := func(JoinResult) {}

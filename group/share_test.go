@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster/feature"
+	"github.com/gracchus-mq/gracchus/internal/testkit/isolate"
 	"github.com/gracchus-mq/gracchus/internal/testkit/pools"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -316,6 +317,9 @@ func TestDeletionOfAShareGroupWaitsForItsTombstones(t *testing.T) {
 // The memory that share groups count is about what they take on the heap.
 func TestShareMemorySize(t *testing.T) {
 	race.Skip(t, "it measures memory")
+	if isolate.Rerun(t) {
+		return
+	}
 	for _, members := range []int{1, 30} {
 		shareBubble(t, func(l *shareLab) {
 			l.setTopic("t", 60)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/group/topology"
+	"github.com/gracchus-mq/gracchus/internal/testkit/isolate"
 	"github.com/gracchus-mq/gracchus/internal/testkit/pools"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
@@ -143,6 +144,9 @@ func TestQuietStreamsHeartbeatCostsNothing(t *testing.T) {
 
 func TestStreamsMemorySize(t *testing.T) {
 	race.Skip(t, "it measures memory")
+	if isolate.Rerun(t) {
+		return
+	}
 	for _, c := range []struct{ groups, members, subtopologies int }{{1, 2000, 1}, {1, 40, 100}, {500, 1, 0}, {40, 8, 2}} {
 		h := newConsumerHost(t)
 		h.wideJoin("", 0, c.subtopologies) // creates the topics

@@ -5,11 +5,15 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/isolate"
 	"github.com/gracchus-mq/gracchus/internal/testkit/pools"
 )
 
 // The memory that an id counts is about what it takes on the heap.
 func TestMemorySize(t *testing.T) {
+	if isolate.Rerun(t) {
+		return
+	}
 	const ids, partitions = 2000, 20
 	before := pools.LiveHeap()
 	table := map[string]*transaction{}

@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/fetch"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
+	"github.com/gracchus-mq/gracchus/internal/testkit/isolate"
 	"github.com/gracchus-mq/gracchus/internal/testkit/pools"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
@@ -165,6 +166,9 @@ func TestFollowerGetsASessionBesideConsumers(t *testing.T) {
 // The budgets count at least the memory that waiting fetches take, and at most about twice as much.
 func TestFetchCostIsTheMemory(t *testing.T) {
 	race.Skip(t, "it measures the heap")
+	if isolate.Rerun(t) {
+		return
+	}
 	for name, test := range map[string]struct {
 		budget             string
 		topics, partitions int32

@@ -129,7 +129,7 @@ var layers = []string{
 	"protocol/report/accessstatus protocol/report/clientstatus protocol/report/mirrorstatus protocol/report/relaystatus protocol/report/replicastatus protocol/report/sharestatus protocol/report/tierstatus",
 
 	"internal/stableapi internal/structure internal/testkit/randomwalk",
-	"internal/testkit/poll internal/testkit/pools internal/testkit/reference internal/testkit/seeds internal/testkit/simnet internal/testkit/smallcluster internal/testkit/traffic",
+	"internal/testkit/isolate internal/testkit/poll internal/testkit/pools internal/testkit/reference internal/testkit/seeds internal/testkit/simnet internal/testkit/smallcluster internal/testkit/traffic",
 	"internal/java/jvm internal/java/properties internal/sys/nowait internal/sys/pacing internal/sys/progress internal/sys/service internal/telemetry/loglevel",
 	"internal/release internal/telemetry/loglimit internal/telemetry/metrics internal/testkit/race",
 	"internal/sys/async internal/sys/backoff internal/sys/budget internal/sys/growstack internal/sys/inproc internal/sys/mounts internal/sys/sysmon internal/sys/yield",

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/testkit/isolate"
 	"github.com/gracchus-mq/gracchus/internal/testkit/pools"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
@@ -347,6 +348,9 @@ func BenchmarkWrite(b *testing.B) {
 
 // The memory that states count is about what they take on the heap.
 func TestMemorySize(t *testing.T) {
+	if isolate.Rerun(t) {
+		return
+	}
 	for _, batches := range []int64{0, 300} {
 		entries, counted, before := map[string]*entry{}, 0, pools.LiveHeap()
 		var machines []*machine

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/testkit/isolate"
 	"github.com/gracchus-mq/gracchus/internal/testkit/pools"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
@@ -222,6 +223,9 @@ func TestSmallStateKeepsDueTimesAndCauses(t *testing.T) {
 
 func TestMemoryOfALargeState(t *testing.T) {
 	race.SkipSequential(t)
+	if isolate.Rerun(t) {
+		return
+	}
 	const waiting = 300_000
 	m, before := newMachine(keyOf(0), limitsOf(Config{})), pools.LiveHeap()
 	for i := int64(0); i < waiting; i += 5000 {

@@ -12,6 +12,7 @@ func Empty() {
 }
 
 // LiveHeap empties the pools, and returns the bytes of the objects that are still in use.
+// A test that fails if the heap grows too little must run in a process of its own: see package isolate.
 func LiveHeap() int64 {
 	Empty()
 	var stats runtime.MemStats
