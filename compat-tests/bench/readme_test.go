@@ -33,7 +33,7 @@ func TestReadmeShowsOneRunAndARange(t *testing.T) {
 	}
 	benchtest.WantLines(t, beside(measuredOn("another one", 3, 20, 0.3)),
 		"take writes again after 0.1 s", "wait about 2 s", "from 30 to 60 %", "its p99 is 1 ms, and Kafka's is 4 ms (3 and 20 ms on another machine)")
-	benchtest.WantLines(t, beside(measuredOn("this one", 3, 20, 0.3)), "from 30 to 60 %", "(– and – ms on another machine)")
+	benchtest.WantLines(t, beside(measuredOn("this one", 3, 20, 0.3)), "from 30 to 60 %", "and Kafka's is 4 ms.\n")
 }
 
 func TestReadmeRunIsSavedOnlyAsAWhole(t *testing.T) {

@@ -83,12 +83,24 @@ func (m twoMachines) reasons() string {
 	return fmt.Sprintf("- **It recovers at once.** When one of three brokers is killed, its partitions take writes again after %s s.\n"+
 		"  Clients with their defaults wait about %s s, and with Kafka 3.9 about %s s.\n",
 		roughly(ourCrash.ClusterSeconds), roughly(ourCrash.ClientSeconds), roughly(kafkaCrash.ClientSeconds)) +
-		fmt.Sprintf("- **It is one small binary.** It needs %s MB under load, and starts in %s ms (%s ms on another machine).\n",
-			roughly(memoryHeadline.in(m.main).ours), roughly(startHeadline.in(m.main).ours), roughly(startHeadline.in(m.other).ours)) +
+		fmt.Sprintf("- **It is one small binary.** It needs %s MB under load, and starts in %s ms%s.\n",
+			roughly(memoryHeadline.in(m.main).ours), roughly(startHeadline.in(m.main).ours), onAnotherMachine(startHeadline.in(m.other).ours)) +
 		fmt.Sprintf("- **It needs less processor time:** %s %% of Kafka's on three brokers. In three common loads, it ranges from %s to %s %%.\n",
 			roughly(100*mixHeadline.in(m.main).cost()), roughly(100*lowest), roughly(100*highest)) +
-		fmt.Sprintf("- **It responds sooner.** Under a light load, its p99 is %s ms, and Kafka's is %s ms (%s and %s ms on another machine).\n",
-			roughly(latency.ours), roughly(latency.theirs), roughly(otherLatency.ours), roughly(otherLatency.theirs))
+		fmt.Sprintf("- **It responds sooner.** Under a light load, its p99 is %s ms, and Kafka's is %s ms%s.\n",
+			roughly(latency.ours), roughly(latency.theirs), onAnotherMachine(otherLatency.ours, otherLatency.theirs))
+}
+
+// onAnotherMachine returns a remark with the times of another machine, or nothing if one of them was not measured.
+func onAnotherMachine(milliseconds ...float64) string {
+	var times []string
+	for _, ms := range milliseconds {
+		times = append(times, roughly(ms))
+	}
+	if slices.Contains(times, format.Missing) {
+		return ""
+	}
+	return " (" + strings.Join(times, " and ") + " ms on another machine)"
 }
 
 // processorRange returns the lowest and the highest share of Kafka's processor time in any round of the README's loads.

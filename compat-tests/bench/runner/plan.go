@@ -72,6 +72,9 @@ func Measure(plan Plan, r *results.Results, p *progress, keep func() error) erro
 		all += s.expected(plan.Scale)
 	}
 	p.plan(expected)
+	if plan.Scale.Only != nil {
+		p.Print("This run measures only some cases. The estimates of time are for all cases, so it ends sooner.")
+	}
 	p.Print(fmt.Sprintf("%s: %s; about %s on two quiet cores, or longer if a JVM warms up slowly", plan.Scale.Name,
 		strings.Join(Names(plan.Scenarios), ", "), format.Minutes(all)))
 	this := ThisRun(plan.Scale, time.Now())
