@@ -3,7 +3,6 @@ package network_test
 import (
 	"errors"
 	"net"
-	"os"
 	"os/exec"
 	"strings"
 	"syscall"
@@ -15,23 +14,13 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/bench/benchtest"
 	"github.com/gracchus-mq/gracchus/compat-tests/bench/floor"
 	"github.com/gracchus-mq/gracchus/compat-tests/bench/network"
-	"github.com/gracchus-mq/gracchus/compat-tests/bench/process"
+	"github.com/gracchus-mq/gracchus/internal/testkit/isolate"
 )
 
 // TestWithoutPacing lets this program check for paced TCP and for the loopback interface. If
 // TCP is paced, the program restarts without pacing.
 func TestWithoutPacing(t *testing.T) {
-	const inside = "GRACCHUS_BENCH_TEST_WITHOUT_PACING"
-	if os.Getenv(inside) == "" {
-		again := exec.Command(os.Args[0], "-test.run=^TestWithoutPacing$", "-test.v")
-		again.Env = append(os.Environ(), inside+"=1")
-		out, err := again.CombinedOutput()
-		if strings.Contains(string(out), "--- SKIP") {
-			t.Skipf("%s", out)
-		}
-		if err != nil {
-			t.Errorf("%v: %s", err, out)
-		}
+	if isolate.Rerun(t) {
 		return
 	}
 	before := network.CongestionControlled()
@@ -84,12 +73,10 @@ func rerunInNewNetwork(t *testing.T) bool {
 		return false
 	}
 	benchtest.NeedNamespaces(t)
-	cmd := process.Self("-test.run=^" + t.Name() + "$")
-	cmd.SysProcAttr, cmd.Env = network.NewNamespace(), append(os.Environ(), network.OwnNamespace)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	return true
+	return isolate.Rerun(t, func(cmd *exec.Cmd) {
+		cmd.SysProcAttr = network.NewNamespace()
+		cmd.Env = append(cmd.Env, network.OwnNamespace)
+	})
 }
 
 func TestCutIsSilent(t *testing.T) {

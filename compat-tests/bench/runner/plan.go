@@ -73,7 +73,7 @@ func Measure(plan Plan, r *results.Results, p *progress, keep func() error) erro
 	}
 	p.plan(expected)
 	if plan.Scale.Only != nil {
-		p.Print("This run measures only some cases. The estimates of time are for all cases, so it ends sooner.")
+		p.Print("This run measures only some cases. The estimates of time are for all cases, so it may end sooner.")
 	}
 	p.Print(fmt.Sprintf("%s: %s; about %s on two quiet cores, or longer if a JVM warms up slowly", plan.Scale.Name,
 		strings.Join(Names(plan.Scenarios), ", "), format.Minutes(all)))

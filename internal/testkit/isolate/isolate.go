@@ -1,7 +1,7 @@
 // Package isolate runs a test in a process of its own.
 //
-// A test that compares two sizes of the heap needs that. A timer of an earlier test can keep a whole broker in memory, even
-// after it is stopped. If that memory is freed between the two measurements, their difference is too small.
+// A test that compares two sizes of the heap needs that. The stopped broker of an earlier test can stay in memory for a while.
+// If it is freed between the two measurements, their difference is too small. A test that changes its whole process needs it, too.
 package isolate
 
 import (
@@ -18,13 +18,17 @@ import (
 const childVariable = "GRACCHUS_ISOLATED_TEST"
 
 // Rerun runs the calling test in a new process, gives t the result, and returns true. The caller must then return.
-// In the new process Rerun returns false, and the test goes on.
-func Rerun(t *testing.T) bool {
+// In the new process Rerun returns false, and the test goes on. Each option may change the command before it starts.
+func Rerun(t *testing.T, options ...func(*exec.Cmd)) bool {
 	t.Helper()
 	if os.Getenv(childVariable) == t.Name() {
 		return false
 	}
-	out, err := child(t).CombinedOutput()
+	cmd := child(t)
+	for _, option := range options {
+		option(cmd)
+	}
+	out, err := cmd.CombinedOutput()
 	endedWith := func(result string) bool { return strings.Contains(string(out), "--- "+result+": "+t.Name()+" (") }
 	switch {
 	case err != nil:
