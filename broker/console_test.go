@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/gracchus-mq/gracchus/broker/console"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/console"
 	"github.com/gracchus-mq/gracchus/security/tlsconf/tlsconftest"
 )
 

@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"github.com/gracchus-mq/gracchus/admin/schemas"
-	"github.com/gracchus-mq/gracchus/broker/console"
 	"github.com/gracchus-mq/gracchus/broker/internal/consoleclient"
 	"github.com/gracchus-mq/gracchus/broker/internal/hostenv"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/console"
 	"github.com/gracchus-mq/gracchus/internal/release"
 )
 

@@ -3,7 +3,7 @@ package broker
 import (
 	"context"
 
-	"github.com/gracchus-mq/gracchus/broker/console/history"
+	"github.com/gracchus-mq/gracchus/console/history"
 	"github.com/gracchus-mq/gracchus/lag"
 	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/gracchus-mq/gracchus/broker/internal/authlimit"
+	"github.com/gracchus-mq/gracchus/security/authlimit"
 )
 
 // A request from another host needs HTTPS for passwords, and for the console unless OpenConsole is set. A request from this

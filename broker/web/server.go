@@ -14,11 +14,11 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/broker/internal/authlimit"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
+	"github.com/gracchus-mq/gracchus/security/authlimit"
 )
 
 const (

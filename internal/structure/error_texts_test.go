@@ -31,7 +31,7 @@ var matchers = []string{"Contains", "HasPrefix", "HasSuffix", "Index", "EqualFol
 func TestNoDecisionByEnglishText(t *testing.T) {
 	files := token.NewFileSet()
 	matching := map[string]bool{}
-	for _, folder := range []string{"admin", "cli", "broker/console"} {
+	for _, folder := range []string{"admin", "cli", "console"} {
 		err := filepath.WalkDir(filepath.Join(root, folder), func(path string, _ fs.DirEntry, err error) error {
 			name := strings.TrimPrefix(filepath.ToSlash(path), root+"/")
 			if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, "admin/explain/") {

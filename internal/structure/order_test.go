@@ -8,6 +8,7 @@ var folders = []string{
 	"cli",
 	"brokertest",
 	"broker",
+	"console",
 	"admin lag mirror",
 	"group relay txn",
 	"share tiering",
@@ -54,10 +55,13 @@ var layers = []string{
 	"broker/internal/inspect",
 	"broker/bucketrestore broker/internal/consoleclient broker/internal/control broker/internal/lifecycle broker/internal/logincheck broker/internal/withdraw broker/internal/startup broker/zkaccess",
 	"broker/internal/health broker/internal/listener broker/internal/offline broker/internal/shutdown broker/internal/tiered",
-	"broker/api broker/backup broker/console broker/internal/budgets broker/internal/configs broker/internal/reporter broker/internal/zookeeper broker/web",
-	"broker/backup/review broker/console/history broker/console/search broker/cruisecontrol broker/fetch broker/internal/coordinators broker/internal/faults broker/server",
-	"broker/internal/authlimit broker/internal/clienttable broker/internal/fanout broker/internal/heap broker/internal/hostenv broker/internal/openfiles",
+	"broker/api broker/backup broker/internal/budgets broker/internal/configs broker/internal/reporter broker/internal/zookeeper broker/web",
+	"broker/backup/review broker/cruisecontrol broker/fetch broker/internal/coordinators broker/internal/faults broker/server",
+	"broker/internal/clienttable broker/internal/fanout broker/internal/heap broker/internal/hostenv broker/internal/openfiles",
 	"broker/internal/sizing",
+
+	"console",
+	"console/history console/search",
 
 	"admin/checkup admin/admintest admin/integration admin/peek",
 	"admin/declared",
@@ -116,7 +120,7 @@ var layers = []string{
 
 	"security/authn",
 	"security/audit security/digestmd5 security/kerberos security/oauth security/scram security/tlsconf",
-	"security/acl security/keystore security/quota security/sasl security/tlsconf/tlsconftest",
+	"security/acl security/authlimit security/keystore security/quota security/sasl security/tlsconf/tlsconftest",
 	"security security/internal/javaregexp security/internal/pki security/jaas",
 
 	"config",

@@ -4,7 +4,6 @@ package inspect
 
 import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/broker/console"
 	"github.com/gracchus-mq/gracchus/broker/internal/configs"
 	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/internal/health"
@@ -19,6 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/losses"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/console"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/lag"
 	"github.com/gracchus-mq/gracchus/mirror"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/broker/console/history"
+	"github.com/gracchus-mq/gracchus/console/history"
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/lag"
 	"github.com/gracchus-mq/gracchus/protocol/report"

@@ -83,8 +83,8 @@ check_format() {
 
 check_templates() {
   local templ
-  templ=$(go_tool tools github.com/a-h/templ/cmd/templ "$work") && "$templ" generate -check -path broker/console -log-level warn && return
-  echo "the Go code of the console's templates is outdated: run go generate ./broker/console"
+  templ=$(go_tool tools github.com/a-h/templ/cmd/templ "$work") && "$templ" generate -check -path console -log-level warn && return
+  echo "the Go code of the console's templates is outdated: run go generate ./console"
   return 1
 }
 
