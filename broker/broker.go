@@ -7,6 +7,9 @@
 // Znodes, requests between brokers and log files are those of Kafka 3.9. A broker can therefore take over the log directories
 // of a Kafka broker and hand them back, and Kafka's and ZooKeeper's tools work.
 //
+// Other programs can rely on the names that the example shows: [HostEnv], [New], [Broker.Start], [Broker.Stop], [Broker.Info] and
+// the field Endpoints of [Info]. They can pass an [Env] on. Its fields and all other names may change in any release.
+//
 // The type parts holds the components. Its methods in the files start_*.go are the steps of the start, and parts.go has their
 // order. The steps often use these fields:
 //

@@ -21,6 +21,8 @@
 // Records are in files, as usual, but nothing waits for the disk. The cluster's ZooKeeper keeps its
 // data in memory.
 //
+// All that this package exports keeps working in later releases.
+//
 // The package works on Linux. It also compiles for macOS, but no test runs there. It does not compile
 // for Windows. There, run the tests in Linux, or start the container image with Testcontainers.
 package brokertest

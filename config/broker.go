@@ -40,7 +40,7 @@ type Broker struct {
 	MirrorBytesPerSecond int64             // gracchus.mirror.max.bytes.per.second; 0 means no limit
 	Mirrors              map[string]string // the unparsed dynamic settings that define the mirrors; nil without any
 
-	Remote         *remoteconfig.Config // nil if tiered storage is off; its fields are not part of the stable API
+	Remote         *remoteconfig.Config // nil if tiered storage is off
 	Shutdown       Shutdown
 	Authorizer     Authorizer
 	RequestTimeout time.Duration // request.timeout.ms: broker to broker

@@ -15,6 +15,10 @@
 // The overrides of a topic are its own values. Most properties of an open listener are frozen: a new value is stored, but the old one
 // stays in effect until the listener is opened again.
 //
+// Other programs can rely on the names that the examples here and in package broker show: [Parse], [Settings.Broker],
+// [Settings.Topic], [Listener.Address], and the fields Report.Unknown, Broker.Topics, Topics.NumPartitions and Topic.RetentionMS.
+// All other names may change in any release.
+//
 // In the code, given has the properties as the user has written them, and v has the parsed values of all known properties, with their
 // defaults. brokerTable and topicTable describe the known properties. java has the options that Kafka's Java process would get, as from
 // KAFKA_OPTS. The type layers holds a broker's layers: static (the file), cluster and broker. Its field effective is their merger, and

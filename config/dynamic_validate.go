@@ -13,7 +13,7 @@ import (
 // the error is for the client, and begins like Kafka's.
 func (s *Settings) ValidateDynamic(stored, next map[string]string, forOneBroker bool) error {
 	s.mu.Lock()
-	checks := slices.Clone(*s.checks)
+	checks := slices.Clone(s.checks)
 	s.mu.Unlock()
 	changed := differences(stored, next)
 	before := s.layers.Load()
@@ -49,7 +49,7 @@ func (s *Settings) ValidateDynamic(stored, next map[string]string, forOneBroker 
 func (s *Settings) AddCheck(check func(current, next *Broker) error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	*s.checks = append(*s.checks, check)
+	s.checks = append(s.checks, check)
 }
 
 // differences returns the entries of next that are new, or have another value than in stored.

@@ -125,7 +125,7 @@ func newSettings(static map[string]string, lowered []string, java func() (JVM, e
 	if err := l.current.checkAllSupported(static, l.values); err != nil { // properties that are not supported yet
 		return nil, err
 	}
-	s := &Settings{checks: new([]func(current, next *Broker) error)} // AddCheck fills this list
+	s := &Settings{}
 	if err := s.setEncoders(l.values); err != nil {
 		return nil, err
 	}

@@ -21,9 +21,8 @@ type Settings struct {
 	// nil if that secret is not configured.
 	encoder, oldEncoder *passwords.Encoder
 
-	// checks are the functions that AddCheck has registered to validate a dynamic change. mu guards them. The field is a
-	// pointer, because a slice would make the exported type Settings incomparable.
-	checks *[]func(current, next *Broker) error
+	// checks are the functions that AddCheck has registered to validate a dynamic change. mu guards them.
+	checks []func(current, next *Broker) error
 }
 
 // layers has all layers and their result. It never changes once it is stored in Settings: a change stores a modified copy.

@@ -82,8 +82,7 @@ type Topic struct {
 	Mirror, MirrorState string
 	MirrorCreatedMS     int64            // when the mirror created the topic, in ms since 1970; 0 if the topic existed before
 	MirrorStopped       map[int32]string // by partition: why it cannot be copied further, such as "diverged"
-	// MirrorLost has the partitions that have lost their last records here, and copy them again. The fields of its values are
-	// not part of the stable API.
+	// MirrorLost has the partitions that have lost their last records here, and copy them again.
 	MirrorLost map[int32]mirrorconfig.LostTail
 }
 
