@@ -31,9 +31,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
-	"github.com/gracchus-mq/gracchus/lag"
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/replica"
 )
 
 // init limits how many batches are decompressed at the same time, to the number of processors minus one (at least 1). The
@@ -83,18 +81,6 @@ func (b *Broker) Stop(ctx context.Context) error {
 		return fmt.Errorf("the broker did not stop cleanly: %w", err)
 	}
 	return nil
-}
-
-// GroupLags returns the lag of the groups that this broker coordinates, see [lag.Reporter.Report].
-// Any goroutine may call it while the broker runs.
-func (b *Broker) GroupLags(ctx context.Context) []lag.Lag {
-	return b.parts.lags.Report(ctx)
-}
-
-// OldTransactions returns the oldest open transaction of every partition that this broker leads,
-// see [replica.Replicas.OldTransactions]. Any goroutine may call it while the broker runs.
-func (b *Broker) OldTransactions() []replica.OldTransaction {
-	return b.parts.replicas.OldTransactions()
 }
 
 // Failed returns a channel that receives an error if the broker cannot continue, for example when

@@ -262,7 +262,7 @@ func testLagLeavesOutAGap(t *testing.T, brokers int) {
 		}
 		reported := 0
 		for _, n := range s.Nodes {
-			for _, l := range n.Broker().GroupLags(t.Context()) {
+			for _, l := range n.Broker().Parts().Lags.Report(t.Context()) {
 				reported++
 				if l.Lag != want[l.Group] {
 					t.Errorf("broker %d reports %+v, want a lag of %d", n.ID, l, want[l.Group])

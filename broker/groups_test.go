@@ -229,7 +229,7 @@ func TestLagsInBubble(t *testing.T) {
 		<-done
 		report := func() string {
 			var lines []string
-			for _, l := range brokers[coordinator].GroupLags(t.Context()) {
+			for _, l := range brokers[coordinator].Parts().Lags.Report(t.Context()) {
 				lines = append(lines, fmt.Sprintf("%s %v: %d of %d, %d behind", l.Group, l.TopicPartition, l.Committed, l.End, l.Lag))
 			}
 			return strings.Join(lines, "\n")
@@ -238,7 +238,7 @@ func TestLagsInBubble(t *testing.T) {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
 		for id, b := range brokers {
-			if id != coordinator && len(b.GroupLags(t.Context())) > 0 {
+			if id != coordinator && len(b.Parts().Lags.Report(t.Context())) > 0 {
 				t.Errorf("broker %d reports the lag of a group that it does not coordinate", id)
 			}
 		}

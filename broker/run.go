@@ -17,6 +17,15 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
+// RunOptions has the optional callbacks of Run.
+type RunOptions struct {
+	Starting func(*Broker) // called before the start; Progress may be called from then on
+	Ready    func(*Broker) // called when the broker serves clients; Info may be called from then on
+	// RefusedSecrets returns the changed Kubernetes Secrets that the broker's pod could not apply. The broker calls it when it is
+	// asked for its problems, and reports each Secret as one.
+	RefusedSecrets func() []diagnose.RefusedSecret
+}
+
 // Run starts a broker on this host, and stops it when ctx ends. It returns nil after a clean
 // stop. An error means that the broker could not start, could not stop cleanly, or had to stop
 // because of a failure.
@@ -25,18 +34,7 @@ import (
 //
 // Run assumes that the broker is the main task of the process: it tunes the garbage collector, and sets the process-wide
 // limits for decompression. Use New to run a broker beside something else.
-func Run(ctx context.Context, settings *config.Settings, report config.Report, logger *slog.Logger) error {
-	return RunWith(ctx, settings, report, logger, RunOptions{})
-}
-
-// RunOptions is what a program can add to Run. All fields may be empty.
-type RunOptions struct {
-	Starting func(*Broker) // called before the start; Progress may be called from then on
-	Ready    func(*Broker) // called when the broker serves clients; Info may be called from then on
-}
-
-// RunWith is Run with more options.
-func RunWith(ctx context.Context, settings *config.Settings, report config.Report, logger *slog.Logger, options RunOptions) error {
+func Run(ctx context.Context, settings *config.Settings, report config.Report, logger *slog.Logger, options RunOptions) error {
 	env := HostEnv(logger)
 	heapBytes, endStartupTuning := heap.Limit(logger, heap.Available)
 	env.HeapBytes = heapBytes
@@ -49,7 +47,7 @@ func RunWith(ctx context.Context, settings *config.Settings, report config.Repor
 	}
 	record.SetDecompressors(b.parts.sizes.SpareCores())
 	record.SetDecompressedBytes(b.parts.sizes.DecompressedBytes())
-	b.parts.refusedSecrets = diagnose.RefusedSecretsOf(ctx) // in a Kubernetes pod: lists the Secrets that could not be applied
+	b.parts.refusedSecrets = options.RefusedSecrets
 	b.parts.crash = func(user string) { crashProcess(b.parts.logger, user) }
 	if options.Starting != nil {
 		options.Starting(b)

@@ -3,8 +3,6 @@ package brokertest
 import (
 	"context"
 	"fmt"
-
-	"github.com/gracchus-mq/gracchus/internal/brokerhook"
 )
 
 // CrashBroker ends a broker as kill -9 does: it hands nothing over, finishes no request, and leaves its files as they are.
@@ -21,7 +19,7 @@ func (h *host) crash(ctx context.Context) error {
 	}
 	h.logger(h.cluster.log).Warn("the test crashes this broker")
 	h.process.kill()
-	session, password := brokerhook.Abandon(h.broker)
+	session, password := h.broker.Abandon()
 	if err := h.cluster.zookeeper.endSession(ctx, session, password); err != nil {
 		return err
 	}

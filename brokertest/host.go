@@ -13,7 +13,6 @@ import (
 	"syscall"
 
 	"github.com/gracchus-mq/gracchus/broker"
-	"github.com/gracchus-mq/gracchus/internal/brokerhook"
 )
 
 // host is where one broker runs. Its ports and files stay the same when the broker is started
@@ -36,6 +35,7 @@ type host struct {
 type runningBroker interface {
 	Stop(ctx context.Context) error
 	Failed() <-chan error
+	Abandon() (session int64, password []byte)
 }
 
 func newHost(id int, dir string, c *Cluster) *host {
@@ -51,7 +51,7 @@ func (h *host) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	brokerhook.SetAllBrokers(b, h.cluster.options.brokerIDs()) // so that clients can create topics while a broker is stopped
+	b.SetAllBrokers(h.cluster.options.brokerIDs()) // so that clients can create topics while a broker is stopped
 	h.releasePorts()
 	if err := b.Start(ctx); err != nil {
 		return err

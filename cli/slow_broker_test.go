@@ -7,20 +7,21 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
 )
 
 // In the other tests, all brokers learn of a change at once. Here one of them learns of it late.
 func TestCommandsWaitForASlowBroker(t *testing.T) {
-	hasRelay := func(p simulator.Parts) bool {
+	hasRelay := func(p broker.Parts) bool {
 		_, exists := p.View.Snapshot().Topic("in")
 		return exists
 	}
-	isPaused := func(p simulator.Parts) bool { return p.Configs.Groups().Watcher.Settings("workers").Queue.Paused }
+	isPaused := func(p broker.Parts) bool { return p.Configs.Groups().Watcher.Settings("workers").Queue.Paused }
 	for _, test := range []struct {
 		command string
-		knows   func(simulator.Parts) bool
+		knows   func(broker.Parts) bool
 	}{
 		{"relay create in --route out=#", hasRelay},
 		{"group create-queue workers --topic jobs --paused", isPaused},

@@ -6,16 +6,12 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/broker"
-	"github.com/gracchus-mq/gracchus/broker/internal/inspect"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// Broker is a broker whose components a test can reach.
+// Broker is a broker with some helpers for tests.
 type Broker struct{ *broker.Broker }
-
-// Parts has the components of a broker.
-type Parts = inspect.Parts
 
 // NewBroker builds a broker, and does not start it. A later map of properties overrides an earlier one.
 func NewBroker(t testing.TB, env broker.Env, properties ...map[string]string) *Broker {
@@ -39,13 +35,10 @@ func merged(properties ...map[string]string) map[string]string {
 	return all
 }
 
-// Parts returns the components that the broker has built so far.
-func (b *Broker) Parts() Parts { return inspect.PartsOf(b.Broker) }
-
 // afterPhase makes the broker call do when a phase of its start has ended. broker/parts.go lists the phases.
 func (b *Broker) afterPhase(t testing.TB, phase string, do func()) {
 	t.Helper()
-	if err := inspect.AfterPhase(b.Broker, phase, do); err != nil {
+	if err := b.AfterPhase(phase, do); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
@@ -46,7 +47,7 @@ func (gs *Groups) Start(stop <-chan struct{}) (silence func()) {
 
 // watchCoordinator asks a broker about each group as soon as it coordinates that group. The coordinator has subscribed to the replicas'
 // role events earlier, so it sees each event before this callback does.
-func (gs *Groups) watchCoordinator(p *process, parts Parts) {
+func (gs *Groups) watchCoordinator(p *process, parts broker.Parts) {
 	parts.Replicas.Subscribe(func(e replica.RoleEvent) {
 		for _, g := range gs.all {
 			if e.Partition == g.home && e.Role == replica.Leader && !p.net.Dead() {

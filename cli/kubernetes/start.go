@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/server"
@@ -64,12 +63,11 @@ func startCommand() *cobra.Command {
 			}
 
 			// Run "gracchus start" in this process. It must not print its error, because that is returned from this command, too.
-			start := server.StartCommand()
+			start := server.PodStartCommand(watcher.refused)
 			start.SilenceErrors = true
 			start.SilenceUsage = true
 			start.SetArgs([]string{pod.Dirs.ServerProperties(), "--log-format", pod.Spec.LogFormat})
-			// Through the context, the broker learns which Secrets the watcher could not apply, and reports them as problems.
-			return start.ExecuteContext(diagnose.WithRefusedSecrets(cmd.Context(), watcher.refused))
+			return start.ExecuteContext(cmd.Context())
 		},
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -20,7 +21,14 @@ import (
 )
 
 // StartCommand returns the command "start".
-func StartCommand() *cobra.Command {
+func StartCommand() *cobra.Command { return startCommand(broker.RunOptions{}) }
+
+// PodStartCommand returns the command "start" for a pod of the Helm chart. Its broker reports the refused Secrets as problems.
+func PodStartCommand(refused func() []diagnose.RefusedSecret) *cobra.Command {
+	return startCommand(broker.RunOptions{RefusedSecrets: refused})
+}
+
+func startCommand(options broker.RunOptions) *cobra.Command {
 	var topics []string
 	var flags cmdline.Settings
 	var logLevel slog.Level
@@ -52,7 +60,7 @@ Closing the terminal (SIGHUP) also stops it cleanly, unless it runs under nohup.
 			if len(topics) > 0 {
 				flags.Overrides = append(flags.Overrides, "gracchus.create.topics="+strings.Join(topics, ","))
 			}
-			err := startBroker(cmd, &flags, cmdline.FileArgument(args, 0), format, logLevel)
+			err := startBroker(cmd, &flags, cmdline.FileArgument(args, 0), format, logLevel, options)
 			if err != nil && format == jsonLog { // each line of the output is JSON, also the last one
 				logger := slog.New(format.handler(cmd.ErrOrStderr(), slog.LevelError))
 				logger.Error(text.OneLine(err))
@@ -76,7 +84,9 @@ Closing the terminal (SIGHUP) also stops it cleanly, unless it runs under nohup.
 //
 // The settings may be those of a Kafka node that is only a KRaft controller. Gracchus uses ZooKeeper instead of KRaft, so
 // startBroker then runs a ZooKeeper. flags.Load reports that case as the error OnlyZooKeeper.
-func startBroker(cmd *cobra.Command, flags *cmdline.Settings, file string, format logFormat, logLevel slog.Level) error {
+func startBroker(
+	cmd *cobra.Command, flags *cmdline.Settings, file string, format logFormat, logLevel slog.Level, options broker.RunOptions,
+) error {
 	settings, report, err := flags.Load(file)
 	var onlyZooKeeper *config.OnlyZooKeeper
 	if err != nil && !errors.As(err, &onlyZooKeeper) {
@@ -90,37 +100,37 @@ func startBroker(cmd *cobra.Command, flags *cmdline.Settings, file string, forma
 	}
 	canShowProgress := output.IsTerminal(out) && os.Getenv("TERM") != "dumb" // a dumb terminal cannot erase a line
 	if format != "" || !canShowProgress {
-		return startWithLog(ctx, slog.New(format.handler(out, logLevel)), settings, report)
+		return startWithLog(ctx, slog.New(format.handler(out, logLevel)), settings, report, options)
 	}
 	whileStarting := slog.LevelWarn // the lowest level that is shown beside the progress
 	if cmd.Flags().Changed("log-level") {
 		whileStarting = logLevel
 	}
-	return startOnScreen(ctx, output.NewScreen(out, whileStarting), settings, report, logLevel)
+	return startOnScreen(ctx, output.NewScreen(out, whileStarting), settings, report, logLevel, options)
 }
 
 // startWithLog runs a broker that prints only its log. The summary is one line of it.
-func startWithLog(ctx context.Context, logger *slog.Logger, settings *config.Settings, report config.Report) error {
-	return broker.RunWith(ctx, settings, report, logger, broker.RunOptions{
-		Ready: func(b *broker.Broker) { newSummary(b.Info(), settings.Broker(), program(os.Args[0])).log(logger) },
-	})
+func startWithLog(ctx context.Context, logger *slog.Logger, settings *config.Settings, report config.Report, options broker.RunOptions) error {
+	options.Ready = func(b *broker.Broker) { newSummary(b.Info(), settings.Broker(), program(os.Args[0])).log(logger) }
+	return broker.Run(ctx, settings, report, logger, options)
 }
 
 // startOnScreen runs a broker for a person at a terminal. It shows the progress of the start, then a summary, and then the log
 // at laterLevel. If ctx ends during the start, it switches to the log at once.
-func startOnScreen(ctx context.Context, s *output.Screen, settings *config.Settings, report config.Report, laterLevel slog.Level) error {
+func startOnScreen(
+	ctx context.Context, s *output.Screen, settings *config.Settings, report config.Report, laterLevel slog.Level, options broker.RunOptions,
+) error {
 	context.AfterFunc(ctx, func() { s.ShowLog(laterLevel) })
 	starting, endProgress := context.WithCancel(ctx)
 	var showingProgress sync.WaitGroup
 	defer showingProgress.Wait()
 	defer endProgress()
-	return broker.RunWith(ctx, settings, report, slog.New(s.Handler()), broker.RunOptions{
-		Starting: func(b *broker.Broker) { showingProgress.Go(func() { s.Follow(starting, b.Progress) }) },
-		Ready: func(b *broker.Broker) {
-			endProgress()
-			showingProgress.Wait()
-			s.Print(newSummary(b.Info(), settings.Broker(), program(os.Args[0])).text())
-			s.ShowLog(laterLevel)
-		},
-	})
+	options.Starting = func(b *broker.Broker) { showingProgress.Go(func() { s.Follow(starting, b.Progress) }) }
+	options.Ready = func(b *broker.Broker) {
+		endProgress()
+		showingProgress.Wait()
+		s.Print(newSummary(b.Info(), settings.Broker(), program(os.Args[0])).text())
+		s.ShowLog(laterLevel)
+	}
+	return broker.Run(ctx, settings, report, slog.New(s.Handler()), options)
 }

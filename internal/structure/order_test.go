@@ -52,7 +52,6 @@ var layers = []string{
 
 	"broker/simulator broker/simulator/blackout",
 	"broker broker/internal/integration",
-	"broker/internal/inspect",
 	"broker/bucketrestore broker/internal/consoleclient broker/internal/control broker/internal/lifecycle broker/internal/logincheck broker/internal/withdraw broker/internal/startup broker/zkaccess",
 	"broker/internal/health broker/internal/listener broker/internal/offline broker/internal/shutdown broker/internal/tiered",
 	"broker/api broker/backup broker/internal/budgets broker/internal/configs broker/internal/reporter broker/internal/zookeeper broker/web",
@@ -137,6 +136,6 @@ var layers = []string{
 	"internal/java/jvm internal/java/properties internal/sys/nowait internal/sys/pacing internal/sys/progress internal/sys/service internal/telemetry/loglevel",
 	"internal/release internal/telemetry/loglimit internal/telemetry/metrics internal/testkit/race",
 	"internal/sys/async internal/sys/backoff internal/sys/budget internal/sys/growstack internal/sys/inproc internal/sys/mounts internal/sys/sysmon internal/sys/yield",
-	"internal/brokerhook internal/lists internal/text internal/text/bom internal/text/timetext",
+	"internal/lists internal/text internal/text/bom internal/text/timetext",
 	"internal/text/lazyregexp",
 }

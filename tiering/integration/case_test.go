@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -139,7 +140,7 @@ func (c *tieredCase) has(start, localStart int64, segments int) {
 	})
 }
 
-func (c *tieredCase) parts() simulator.Parts { return c.leader.Broker().Parts() }
+func (c *tieredCase) parts() broker.Parts { return c.leader.Broker().Parts() }
 
 func (c *tieredCase) status() tierstatus.Partition { return c.statusOf(0) }
 

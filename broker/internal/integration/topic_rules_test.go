@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config/ruleconfig"
@@ -118,7 +119,7 @@ func (c *ruled) exists(topic string) bool {
 }
 
 // parts returns the parts of a running broker that is not the controller, if there is one.
-func (c *ruled) parts() (parts simulator.Parts) {
+func (c *ruled) parts() (parts broker.Parts) {
 	for _, n := range c.Nodes {
 		if n.Broker() == nil {
 			continue
