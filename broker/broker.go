@@ -49,7 +49,7 @@ type Broker struct {
 
 // New checks the settings and the environment. It starts and opens nothing.
 func New(settings *config.Settings, env Env) (*Broker, error) {
-	if err := env.validate(); err != nil {
+	if err := env.Validate(); err != nil {
 		return nil, err
 	}
 	b := &Broker{parts: newParts(settings, env)}

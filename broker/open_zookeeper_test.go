@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/offline"
 	"github.com/gracchus-mq/gracchus/config"
 )
 
@@ -91,7 +92,7 @@ Client { org.apache.zookeeper.server.auth.DigestLoginModule required username="b
 				if c.options == "" && look.settings.Broker().ZooKeeper.Login != nil {
 					continue // this ZooKeeper has no users
 				}
-				state, err := broker.ExamineZooKeeper(t.Context(), look.settings, discard)
+				state, err := offline.ExamineZooKeeper(t.Context(), look.settings, discard)
 				if err != nil || (state.Open == address) != look.open || !look.open && state.Open != "" {
 					t.Errorf("%s: open at %q, error %v", what, state.Open, err)
 				}

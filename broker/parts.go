@@ -7,14 +7,13 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker/api"
 	"github.com/gracchus-mq/gracchus/broker/backup/review"
+	"github.com/gracchus-mq/gracchus/broker/control"
 	"github.com/gracchus-mq/gracchus/broker/cruisecontrol"
 	"github.com/gracchus-mq/gracchus/broker/internal/budgets"
 	"github.com/gracchus-mq/gracchus/broker/internal/configs"
-	"github.com/gracchus-mq/gracchus/broker/internal/control"
 	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/internal/faults"
 	"github.com/gracchus-mq/gracchus/broker/internal/health"
-	"github.com/gracchus-mq/gracchus/broker/internal/hostenv"
 	"github.com/gracchus-mq/gracchus/broker/internal/lifecycle"
 	"github.com/gracchus-mq/gracchus/broker/internal/listener"
 	"github.com/gracchus-mq/gracchus/broker/internal/logincheck"
@@ -143,11 +142,11 @@ func newParts(settings *config.Settings, env Env) *parts {
 		sizes:          sizing.Of(env.HeapBytes, sysmon.Processors()),
 		health:         health.New(),
 		certificates:   listener.NewCertificates(settings, env.Logger),
-		authentication: listener.NewAuthentication(hostenv.Env(env)),
+		authentication: listener.NewAuthentication(env),
 	}
 	p.listeners = listener.NewSet(listener.Config{
 		Settings:       settings,
-		Env:            hostenv.Env(env),
+		Env:            env,
 		Certificates:   p.certificates,
 		Authentication: p.authentication,
 		OnAdvertise:    p.setWebNames,

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/gracchus-mq/gracchus/broker/internal/hostenv"
 	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
 	"github.com/gracchus-mq/gracchus/cluster/acls"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -48,7 +47,7 @@ func (p *parts) startAuthorizer(ctx context.Context) error {
 	var err error
 	zk := p.zk
 	if cfg.ZooKeeper != nil {
-		settings, err := zookeeper.SessionConfig(hostenv.Env(p.env), *cfg.ZooKeeper, nil) // nil: it is not the embedded ZooKeeper
+		settings, err := zookeeper.SessionConfig(p.env, *cfg.ZooKeeper, nil) // nil: it is not the embedded ZooKeeper
 		if err == nil {
 			a.session, err = session.New(settings)
 		}
@@ -77,7 +76,7 @@ func (p *parts) startAuthorizer(ctx context.Context) error {
 
 // checkExposure starts a check that warns if ZooKeeper lets everybody change users and ACLs.
 func (p *parts) checkExposure(context.Context) error {
-	p.exposure = zookeeper.StartExposureCheck(hostenv.Env(p.env), p.cfg)
+	p.exposure = zookeeper.StartExposureCheck(p.env, p.cfg)
 	return nil
 }
 

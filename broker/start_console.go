@@ -5,7 +5,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/schemas"
 	"github.com/gracchus-mq/gracchus/broker/internal/consoleclient"
-	"github.com/gracchus-mq/gracchus/broker/internal/hostenv"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/console"
 	"github.com/gracchus-mq/gracchus/internal/release"
@@ -51,7 +50,7 @@ func (p *parts) consoleConfig() console.Config {
 	cfg.Partitions = func() int { return p.view.Snapshot().PartitionCount() }
 	connector := &consoleclient.Connector{
 		Settings:       p.settings,
-		Env:            hostenv.Env(p.env),
+		Env:            p.env,
 		Listeners:      p.listeners,
 		Certificates:   p.certificates,
 		Authentication: p.authentication,

@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 
-	"github.com/gracchus-mq/gracchus/broker/internal/hostenv"
 	"github.com/gracchus-mq/gracchus/broker/internal/listener"
 	"github.com/gracchus-mq/gracchus/broker/internal/logincheck"
 	"github.com/gracchus-mq/gracchus/cluster"
@@ -41,7 +40,7 @@ func (p *parts) brokerDialer() *listener.Dialer {
 	return &listener.Dialer{
 		BrokerID:       p.id,
 		Settings:       p.cfg,
-		Env:            hostenv.Env(p.env),
+		Env:            p.env,
 		Certificates:   p.certificates,
 		Authentication: p.authentication,
 	}

@@ -3,8 +3,7 @@ package broker
 import (
 	"context"
 
-	"github.com/gracchus-mq/gracchus/broker/internal/control"
-	"github.com/gracchus-mq/gracchus/broker/internal/hostenv"
+	"github.com/gracchus-mq/gracchus/broker/control"
 	"github.com/gracchus-mq/gracchus/broker/web"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
@@ -57,7 +56,7 @@ func (p *parts) setWebNames(endpoints []config.Listener) {
 func (p *parts) startControl(context.Context) error {
 	// p.web may be nil. Its method URL returns "" then.
 	p.control = control.Start(control.Config{
-		Env: hostenv.Env(p.env), Store: p.store, Health: p.health, ConsoleURL: p.web.URL, Certificates: p.certificates,
+		Env: p.env, Store: p.store, Health: p.health, ConsoleURL: p.web.URL, Certificates: p.certificates,
 	})
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/backup/review"
 	"github.com/gracchus-mq/gracchus/broker/internal/configs"
 	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
-	"github.com/gracchus-mq/gracchus/broker/internal/hostenv"
 	"github.com/gracchus-mq/gracchus/broker/internal/listener"
 	"github.com/gracchus-mq/gracchus/broker/internal/startup"
 	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
@@ -22,7 +21,7 @@ func (p *parts) startZooKeeper(ctx context.Context) error {
 		Settings:      p.cfg.ZooKeeper,
 		JAASFile:      p.cfg.JVM.Properties[jvm.LoginFile],
 		Dirs:          p.store,
-		Env:           hostenv.Env(p.env),
+		Env:           p.env,
 		ServerLogger:  p.levels.Logger(embeddedZooKeeperLogger),
 		SessionLogger: p.levels.Logger(sessionLogger),
 		Failed:        p.health.Fail,

@@ -11,14 +11,15 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
+	"github.com/gracchus-mq/gracchus/broker/offline"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/config"
 )
 
 // usersOf opens the users of a broker, calls do and closes them.
-func usersOf(t *testing.T, settings *config.Settings, create bool, do func(*broker.Users)) error {
+func usersOf(t *testing.T, settings *config.Settings, create bool, do func(*offline.Users)) error {
 	t.Helper()
-	u, err := broker.OpenUsers(t.Context(), settings, create, slog.New(slog.DiscardHandler))
+	u, err := offline.OpenUsers(t.Context(), settings, create, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}
@@ -42,7 +43,7 @@ func TestUsersBeforeTheFirstStart(t *testing.T) {
 	}
 	set := func(name string, wantReplaced, wantNew bool) {
 		t.Helper()
-		if err := usersOf(t, settings, true, func(u *broker.Users) {
+		if err := usersOf(t, settings, true, func(u *offline.Users) {
 			if replaced, err := u.Set(t.Context(), name, "scram-sha-256", "secret", 4096); err != nil || replaced != wantReplaced {
 				t.Errorf("%s: %v, %v", name, replaced, err)
 			}
@@ -55,7 +56,7 @@ func TestUsersBeforeTheFirstStart(t *testing.T) {
 	}
 	list := func(want ...string) {
 		t.Helper()
-		if err := usersOf(t, settings, false, func(u *broker.Users) {
+		if err := usersOf(t, settings, false, func(u *offline.Users) {
 			var names []string
 			all, err := u.All(t.Context())
 			for _, user := range all {
@@ -68,7 +69,7 @@ func TestUsersBeforeTheFirstStart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := usersOf(t, settings, false, func(*broker.Users) { t.Error("found users where no broker has been") }); err == nil {
+	if err := usersOf(t, settings, false, func(*offline.Users) { t.Error("found users where no broker has been") }); err == nil {
 		t.Error("no error where no broker has been")
 	}
 	if _, err := os.Stat(root); err == nil {
@@ -86,7 +87,7 @@ func TestUsersBeforeTheFirstStart(t *testing.T) {
 		}
 		list("admin")
 		set("guest", false, false)
-		if err := usersOf(t, settings, false, func(u *broker.Users) {
+		if err := usersOf(t, settings, false, func(u *offline.Users) {
 			if deleted, err := u.Delete(t.Context(), "guest", ""); err != nil || fmt.Sprint(deleted) != "[SCRAM-SHA-256]" {
 				t.Errorf("%v, %v", deleted, err)
 			}
@@ -114,7 +115,7 @@ func TestUsersWithoutTheStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := usersOf(t, settings, true, func(*broker.Users) { t.Error("opened") }); err == nil || !strings.Contains(err.Error(), "ZyRDLM6DRJijiY1ypNLxYQ") {
+	if err := usersOf(t, settings, true, func(*offline.Users) { t.Error("opened") }); err == nil || !strings.Contains(err.Error(), "ZyRDLM6DRJijiY1ypNLxYQ") {
 		t.Error(err)
 	}
 	if _, err := os.Stat(filepath.Join(dir, zookeeper.EmbeddedFile)); err == nil {
@@ -136,7 +137,7 @@ func TestOwnerOfNewFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := usersOf(t, settings, true, func(u *broker.Users) {
+	if err := usersOf(t, settings, true, func(u *offline.Users) {
 		if _, err := u.Set(t.Context(), "admin", "SCRAM-SHA-512", "secret", 4096); err != nil {
 			t.Error(err)
 		}

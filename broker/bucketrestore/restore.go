@@ -26,7 +26,7 @@ import (
 	"log/slog"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/hostenv"
-	"github.com/gracchus-mq/gracchus/broker/internal/offline"
+	"github.com/gracchus-mq/gracchus/broker/offline"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket"

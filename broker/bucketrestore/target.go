@@ -6,7 +6,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/backup"
 	"github.com/gracchus-mq/gracchus/broker/internal/configs"
-	"github.com/gracchus-mq/gracchus/broker/internal/offline"
+	"github.com/gracchus-mq/gracchus/broker/offline"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )

@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/broker/backup"
+	"github.com/gracchus-mq/gracchus/broker/offline"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
@@ -51,11 +51,11 @@ it. An earlier backup of this name is replaced when the new one is complete.
 			// Each report of progress restarts this timeout, so it does not limit the duration of a large backup.
 			ctx, cancel := progress.WithTimeout(cmd.Context(), cmdline.ZooKeeperLimit)
 			defer cancel()
-			var info broker.BackupInfo
+			var info offline.BackupInfo
 			write := func(out io.Writer) (err error) {
 				ctx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
 				defer erase()
-				info, err = broker.Backup(ctx, settings, out, cmdline.ErrorLog())
+				info, err = offline.Backup(ctx, settings, out, cmdline.ErrorLog())
 				return err
 			}
 			if args[0] == "-" {

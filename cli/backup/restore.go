@@ -10,7 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/backup"
+	"github.com/gracchus-mq/gracchus/broker/offline"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
@@ -157,7 +158,7 @@ func restoreBackup(ctx context.Context, cmd *cobra.Command, settings *config.Set
 		in = file
 	}
 	ctx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
-	replace := func(q broker.RestoreQuestion) error {
+	replace := func(q offline.RestoreQuestion) error {
 		erase()
 		resume := progress.Pause(ctx) // the user can take any time
 		defer resume()
@@ -168,7 +169,7 @@ func restoreBackup(ctx context.Context, cmd *cobra.Command, settings *config.Set
 		return cmdline.Agree(cmd, "There is already %s in %s. Replace it with the backup of cluster %s from %s?",
 			there, q.Backup.Place, q.Backup.Cluster, q.Backup.Created.Format(time.RFC1123))
 	}
-	info, err := broker.RestoreFrom(ctx, settings, in, replace, cmdline.ErrorLog())
+	info, err := offline.Restore(ctx, settings, in, replace, cmdline.ErrorLog())
 	erase()
 	if err != nil {
 		return err
@@ -192,9 +193,9 @@ const afterRestore = `Next:
 
 // rebuild carries out --from-logs. It shows the plan, and asks before it writes to ZooKeeper.
 func rebuild(ctx context.Context, cmd *cobra.Command, settings *config.Settings, dirs []string) error {
-	var done broker.RebuildPlan // the plan that was shown; it is carried out unless there is an error
+	var done *backup.Plan // the plan that was shown; it is carried out unless there is an error
 	ctx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
-	confirm := func(plan broker.RebuildPlan) error {
+	confirm := func(place string, plan *backup.Plan) error {
 		erase()
 		resume := progress.Pause(ctx) // the user can take any time, also to read the plan in a pager
 		defer resume()
@@ -205,9 +206,9 @@ func rebuild(ctx context.Context, cmd *cobra.Command, settings *config.Settings,
 		if len(plan.Topics) == 0 {
 			return nil // there is nothing to agree to
 		}
-		return cmdline.Agree(cmd, "Write %s to %s?", text.Count(len(plan.Topics), "topic"), plan.Place)
+		return cmdline.Agree(cmd, "Write %s to %s?", text.Count(len(plan.Topics), "topic"), place)
 	}
-	err := broker.RebuildFromLogs(ctx, settings, dirs, confirm, cmdline.ErrorLog())
+	err := offline.RebuildFromLogs(ctx, settings, dirs, confirm, cmdline.ErrorLog())
 	erase()
 	if err != nil {
 		return err
@@ -216,7 +217,7 @@ func rebuild(ctx context.Context, cmd *cobra.Command, settings *config.Settings,
 		return nil // showPlan has said that there is nothing to rebuild
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "Rebuilt %s of cluster %s.\n%s",
-		text.Count(done.Partitions, "partition"), output.Printable(done.Cluster), afterRebuild)
+		text.Count(done.Partitions(), "partition"), output.Printable(done.Cluster), afterRebuild)
 	return nil
 }
 
@@ -236,11 +237,11 @@ The log directories do not say:
 
 `
 
-func showPlan(cmd *cobra.Command, plan broker.RebuildPlan) error {
+func showPlan(cmd *cobra.Command, plan *backup.Plan) error {
 	t := output.NewTable(cmd.OutOrStdout(), "TOPIC", "ID", "PARTITIONS", "BROKERS", "STATE")
 	for _, topic := range plan.Topics {
 		brokers := map[int32]bool{}
-		for _, ids := range topic.Partitions {
+		for _, ids := range topic.ChangedPartitions {
 			for _, id := range ids {
 				brokers[id] = true
 			}
@@ -258,7 +259,7 @@ func showPlan(cmd *cobra.Command, plan broker.RebuildPlan) error {
 		if len(topic.Missing) > 0 {
 			state += ", lacks " + text.Join(topic.Missing, ",")
 		}
-		t.Add(topic.Name, topic.ID, len(topic.Partitions), text.Join(slices.Sorted(maps.Keys(brokers)), ","), state)
+		t.Add(topic.Name, topic.ID.String(), len(topic.ChangedPartitions), text.Join(slices.Sorted(maps.Keys(brokers)), ","), state)
 	}
 	if err := t.Print(); err != nil {
 		return err
@@ -267,8 +268,8 @@ func showPlan(cmd *cobra.Command, plan broker.RebuildPlan) error {
 	for _, p := range plan.Problems {
 		output.Warn(out, p)
 	}
-	if plan.Known > 0 {
-		fmt.Fprintf(out, "ZooKeeper has %s already, which stay as they are.\n", text.Count(plan.Known, "topic"))
+	if plan.UnchangedTopics > 0 {
+		fmt.Fprintf(out, "ZooKeeper has %s already, which stay as they are.\n", text.Count(plan.UnchangedTopics, "topic"))
 	}
 	if len(plan.Topics) == 0 {
 		fmt.Fprintln(out, "There is nothing to rebuild.")

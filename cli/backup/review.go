@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/offline"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config"
@@ -39,21 +39,21 @@ func reviewRestore(ctx context.Context, cmd *cobra.Command, settings *config.Set
 		}
 	}
 	// A confirmed topic no longer waits, so read the list before the confirmation. The warning below needs it.
-	var before []broker.PendingTopic
+	var before []diagnose.PendingTopic
 	if len(o.confirm) > 0 {
 		var err error
-		if before, err = broker.ReviewRestore(ctx, settings, nil, nil, cmdline.ErrorLog()); err != nil {
+		if before, err = offline.ReviewRestore(ctx, settings, nil, nil, cmdline.ErrorLog()); err != nil {
 			return err
 		}
 	}
-	pending, err := broker.ReviewRestore(ctx, settings, o.confirm, o.discard, cmdline.ErrorLog())
+	pending, err := offline.ReviewRestore(ctx, settings, o.confirm, o.discard, cmdline.ErrorLog())
 	if err != nil {
 		return err
 	}
 	// LostQueue means that a topic's queues have no settings, perhaps only because the backup lacks them. Warn if the operator
 	// has confirmed such a topic.
 	for _, p := range before {
-		if p.Check == string(diagnose.LostQueue) && slices.Contains(o.confirm, p.Topic) {
+		if p.Kind == diagnose.LostQueue && slices.Contains(o.confirm, p.Topic) {
 			fmt.Fprintf(cmd.ErrOrStderr(), "warning: topic %s has %s. They now work with the brokers' defaults: rejected records are dropped, "+
 				"and those of aborted transactions are delivered. If they had settings, repeat gracchus group create-queue at once.\n",
 				p.Topic, output.Printable(p.Detail))
@@ -67,7 +67,7 @@ func reviewRestore(ctx context.Context, cmd *cobra.Command, settings *config.Set
 	default:
 		t := output.NewTable(cmd.OutOrStdout(), "TOPIC", "CHECK", "FOUND", "ACTION")
 		for _, p := range pending {
-			t.Add(p.Topic, p.Check, p.Detail, pendingActions[diagnose.PendingKind(p.Check)])
+			t.Add(p.Topic, string(p.Kind), p.Detail, pendingActions[p.Kind])
 		}
 		if err := t.Print(); err != nil {
 			return err

@@ -11,7 +11,8 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/control"
+	"github.com/gracchus-mq/gracchus/broker/offline"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
@@ -36,7 +37,7 @@ func (h *hostReport) addPossibleDuplicates(problems []diagnose.Problem, good str
 // their timeouts then do not add up.
 func examineHost(ctx context.Context, settings *config.Settings) (all hostReport) {
 	parts := []func(*hostReport){
-		func(h *hostReport) { h.examineReadiness(ctx, broker.LocalTransport(settings)) },
+		func(h *hostReport) { h.examineReadiness(ctx, control.LocalTransport(settings)) },
 		func(h *hostReport) { h.examineKeyStores(settings.Broker()) },
 		func(h *hostReport) { h.examineZooKeeper(ctx, settings) },
 		func(h *hostReport) { h.examineOpenFiles(ctx, settings.Broker()) },
@@ -72,8 +73,8 @@ func (r *Report) examineKeyStores(b *config.Broker) {
 // examineZooKeeper checks that ZooKeeper responds, that the brokers' clocks agree with its clock, and that clients without
 // credentials cannot change the users and ACLs in it.
 func (h *hostReport) examineZooKeeper(ctx context.Context, settings *config.Settings) {
-	state, err := broker.ExamineZooKeeper(ctx, settings, slog.New(slog.DiscardHandler))
-	if errors.Is(err, broker.ErrNotRunning) { // ZooKeeper is embedded in the broker, and the broker does not run
+	state, err := offline.ExamineZooKeeper(ctx, settings, slog.New(slog.DiscardHandler))
+	if errors.Is(err, offline.ErrNotRunning) { // ZooKeeper is embedded in the broker, and the broker does not run
 		h.skip("ZooKeeper", err)
 		return
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/offline"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cluster/topicrules"
 	"github.com/gracchus-mq/gracchus/config"
@@ -55,7 +55,7 @@ type migration struct {
 // means that ZooKeeper cannot be read.
 func ExamineMigration(ctx context.Context, cfg MigrationConfig) (Report, error) {
 	r := Report{Good: []string{}, Skipped: []string{}, Problems: []diagnose.Problem{}} // no null in JSON
-	place, znodes, err := broker.ReadZnodes(ctx, cfg.Settings, cfg.Logger)
+	place, znodes, err := offline.ReadZnodes(ctx, cfg.Settings, cfg.Logger)
 	if err != nil {
 		return r, err
 	}

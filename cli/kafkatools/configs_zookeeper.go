@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/offline"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config"
@@ -35,7 +35,7 @@ func configsInZooKeeper(c *call) error {
 	if err != nil {
 		return err
 	}
-	return withUsers(c, settings, func(ctx context.Context, users *broker.Users) error {
+	return withUsers(c, settings, func(ctx context.Context, users *offline.Users) error {
 		for _, p := range passwords {
 			if err := p.set(ctx, users); err != nil {
 				return err

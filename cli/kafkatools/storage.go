@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/offline"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/storage"
@@ -89,13 +89,13 @@ func addFirstUsers(c *call, passwords []scramPassword) error {
 	if err != nil {
 		return err
 	}
-	return withUsers(c, settings, func(ctx context.Context, users *broker.Users) error {
+	return withUsers(c, settings, func(ctx context.Context, users *offline.Users) error {
 		present, err := users.All(ctx)
 		if err != nil {
 			return err
 		}
 		for _, p := range passwords {
-			exists := slices.ContainsFunc(present, func(u broker.User) bool { return u.Name == p.user && u.Mechanism == p.mechanism })
+			exists := slices.ContainsFunc(present, func(u offline.User) bool { return u.Name == p.user && u.Mechanism == p.mechanism })
 			if exists {
 				fmt.Fprintf(c.cmd.OutOrStdout(), "user %s keeps its password for %s\n", output.Printable(p.user), p.mechanism)
 				continue

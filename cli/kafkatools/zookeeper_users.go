@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/offline"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/security/scram"
@@ -41,7 +41,7 @@ func newSCRAMPassword(user, mechanism, password, iterations string) (scramPasswo
 	return p, admin.CheckUserAndIterations(user, p.iterations)
 }
 
-func (p scramPassword) set(ctx context.Context, users *broker.Users) error {
+func (p scramPassword) set(ctx context.Context, users *offline.Users) error {
 	if _, err := users.Set(ctx, p.user, p.mechanism, string(p.password), p.iterations); err != nil {
 		return fmt.Errorf("set the password of user %q: %w", p.user, err)
 	}
@@ -50,11 +50,11 @@ func (p scramPassword) set(ctx context.Context, users *broker.Users) error {
 
 // withUsers connects to the ZooKeeper of a broker with these settings, and calls use. It runs an embedded ZooKeeper itself, unless
 // the broker does.
-func withUsers(c *call, settings *config.Settings, use func(context.Context, *broker.Users) error) error {
+func withUsers(c *call, settings *config.Settings, use func(context.Context, *offline.Users) error) error {
 	ctx, cancel := context.WithTimeout(c.cmd.Context(), cmdline.ZooKeeperLimit)
 	defer cancel()
 	const create = true // no broker may have run yet
-	users, err := broker.OpenUsers(ctx, settings, create, cmdline.ErrorLog())
+	users, err := offline.OpenUsers(ctx, settings, create, cmdline.ErrorLog())
 	if err != nil {
 		return err
 	}

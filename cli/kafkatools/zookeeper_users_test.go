@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/offline"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
 )
@@ -53,7 +53,7 @@ func expectUsers(t *testing.T, setting, want string) {
 		t.Fatal(err)
 	}
 	const create = true
-	users, err := broker.OpenUsers(t.Context(), settings, create, slog.New(slog.DiscardHandler))
+	users, err := offline.OpenUsers(t.Context(), settings, create, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

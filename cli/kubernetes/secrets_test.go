@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/offline"
 	"github.com/gracchus-mq/gracchus/cli/kubernetes/podconfig"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
@@ -85,7 +86,7 @@ func (c *userCluster) change(s *secretUsers, users secret) error {
 // add does what "gracchus user add" does.
 func (c *userCluster) add(name, password string, mechanisms ...string) {
 	c.t.Helper()
-	users, err := broker.OpenUsers(c.t.Context(), c.settings, true, slog.New(slog.DiscardHandler))
+	users, err := offline.OpenUsers(c.t.Context(), c.settings, true, slog.New(slog.DiscardHandler))
 	c.must(err)
 	for _, mechanism := range mechanisms {
 		_, err := users.Set(c.t.Context(), name, "SCRAM-SHA-"+mechanism, password, 4096)
@@ -97,7 +98,7 @@ func (c *userCluster) add(name, password string, mechanisms ...string) {
 // expect checks which users have a password for any mechanism.
 func (c *userCluster) expect(want string) {
 	c.t.Helper()
-	users, err := broker.OpenUsers(c.t.Context(), c.settings, false, slog.New(slog.DiscardHandler))
+	users, err := offline.OpenUsers(c.t.Context(), c.settings, false, slog.New(slog.DiscardHandler))
 	c.must(err)
 	all, err := users.All(c.t.Context())
 	c.must(errors.Join(err, users.Close(c.t.Context())))

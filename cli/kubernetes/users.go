@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/broker/zkaccess"
+	"github.com/gracchus-mq/gracchus/broker/offline"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/kubernetes/podconfig"
 	"github.com/gracchus-mq/gracchus/cluster/users"
@@ -194,5 +194,5 @@ func (s *secretUsers) withZooKeeper(ctx context.Context, use func(context.Contex
 	const timeout = 10 * time.Minute // a Secret can have thousands of users
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return zkaccess.With(ctx, settings, cmdline.ErrorLog(), func(zk *zkmeta.Client) error { return use(ctx, zk) })
+	return offline.WithCluster(ctx, settings, cmdline.ErrorLog(), func(zk *zkmeta.Client) error { return use(ctx, zk) })
 }

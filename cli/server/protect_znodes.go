@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/offline"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
@@ -36,7 +36,7 @@ lacks that setting or is another user. You can repeat it.`,
 			ctx, cancel := progress.WithTimeout(cmd.Context(), cmdline.ZooKeeperLimit)
 			defer cancel()
 			ctx, eraseProgress := output.ShowProgress(ctx, cmd.ErrOrStderr())
-			place, znodes, err := broker.ProtectZnodes(ctx, settings, cmdline.ErrorLog()) // place says where ZooKeeper is
+			place, znodes, err := offline.ProtectZnodes(ctx, settings, cmdline.ErrorLog()) // place says where ZooKeeper is
 			eraseProgress()
 			if err != nil {
 				return err

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/control"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 )
 
@@ -35,7 +35,7 @@ properties change with "gracchus config", or at the next start.`,
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), time.Minute)
 			defer cancel()
-			renewals, err := broker.RenewCertificates(ctx, settings)
+			renewals, err := control.RenewCertificates(ctx, settings)
 			if err != nil {
 				return err
 			}
@@ -47,7 +47,7 @@ properties change with "gracchus config", or at the next start.`,
 }
 
 // showRenewals prints what the listeners have done, and returns the problems.
-func showRenewals(cmd *cobra.Command, renewals []broker.Renewal) error {
+func showRenewals(cmd *cobra.Command, renewals []control.Renewal) error {
 	out := cmd.OutOrStdout()
 	if len(renewals) == 0 {
 		fmt.Fprintln(out, "no listener uses TLS, so there are no certificates to renew")

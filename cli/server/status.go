@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/control"
 	"github.com/gracchus-mq/gracchus/broker/web"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
@@ -112,7 +112,7 @@ func waysToBroker(flags *cmdline.Settings, serverFile, address, clientFile strin
 		if err != nil {
 			return nil, err
 		}
-		localClient := http.Client{Timeout: healthTimeout, Transport: broker.LocalTransport(settings)}
+		localClient := http.Client{Timeout: healthTimeout, Transport: control.LocalTransport(settings)}
 		// The transport always connects to the socket, so the host in the URL is only a placeholder.
 		ways = append(ways, &healthClient{url: "http://broker", local: true, http: localClient})
 		port := settings.Broker().Web

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/offline"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -31,7 +31,7 @@ type userStore interface {
 	// Delete deletes a user's password for one mechanism, or for all if mechanism is "". It returns the affected mechanisms.
 	Delete(ctx context.Context, name, mechanism string) (deleted []string, err error)
 	// All returns one entry for each password of each user.
-	All(ctx context.Context) ([]broker.User, error)
+	All(ctx context.Context) ([]offline.User, error)
 	// Review returns warnings about the clients and brokers that would lose or gain access by a change. It fills in
 	// change.Present, the user's present passwords, itself. If it cannot read them, it returns no warnings.
 	Review(ctx context.Context, change admin.PasswordChange) []string
@@ -80,7 +80,7 @@ func (f *userFlags) with(cmd *cobra.Command, create bool, do func(context.Contex
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), time.Minute)
 	defer cancel()
-	users, err := broker.OpenUsers(ctx, f.settings, create, cmdline.ErrorLog())
+	users, err := offline.OpenUsers(ctx, f.settings, create, cmdline.ErrorLog())
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (f *userFlags) with(cmd *cobra.Command, create bool, do func(context.Contex
 }
 
 // zooKeeperUsers changes users in ZooKeeper. No broker has to run.
-type zooKeeperUsers struct{ *broker.Users }
+type zooKeeperUsers struct{ *offline.Users }
 
 func (z zooKeeperUsers) Review(ctx context.Context, change admin.PasswordChange) []string {
 	all, err := z.All(ctx)
@@ -163,14 +163,14 @@ func (b brokerUsers) Delete(ctx context.Context, name, mechanism string) (delete
 	return admin.DeletePasswords(ctx, b.cluster.Admin, name, mechanisms)
 }
 
-func (b brokerUsers) All(ctx context.Context) (users []broker.User, err error) {
+func (b brokerUsers) All(ctx context.Context) (users []offline.User, err error) {
 	described, err := admin.Users(ctx, b.cluster.Admin)
 	for _, u := range described {
 		if u.Err != nil {
-			users = append(users, broker.User{Name: u.User, Err: u.Err})
+			users = append(users, offline.User{Name: u.User, Err: u.Err})
 		}
 		for _, c := range u.CredInfos {
-			users = append(users, broker.User{Name: u.User, Mechanism: c.Mechanism.String(), Iterations: int(c.Iterations)})
+			users = append(users, offline.User{Name: u.User, Mechanism: c.Mechanism.String(), Iterations: int(c.Iterations)})
 		}
 	}
 	return users, err

@@ -52,8 +52,8 @@ var layers = []string{
 
 	"broker/simulator broker/simulator/blackout",
 	"broker broker/internal/integration",
-	"broker/bucketrestore broker/internal/consoleclient broker/internal/control broker/internal/lifecycle broker/internal/logincheck broker/internal/withdraw broker/internal/startup broker/zkaccess",
-	"broker/internal/health broker/internal/listener broker/internal/offline broker/internal/shutdown broker/internal/tiered",
+	"broker/bucketrestore broker/internal/consoleclient broker/control broker/internal/lifecycle broker/internal/logincheck broker/internal/withdraw broker/internal/startup",
+	"broker/internal/health broker/internal/listener broker/offline broker/internal/shutdown broker/internal/tiered",
 	"broker/api broker/backup broker/internal/budgets broker/internal/configs broker/internal/reporter broker/internal/zookeeper broker/web",
 	"broker/backup/review broker/cruisecontrol broker/fetch broker/internal/coordinators broker/internal/faults broker/server",
 	"broker/internal/clienttable broker/internal/fanout broker/internal/heap broker/internal/hostenv broker/internal/openfiles",

@@ -3,6 +3,7 @@ package hostenv
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"time"
@@ -12,19 +13,34 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
 )
 
-// Env is everything outside the process that a broker uses, so that tests can replace it. It must have the same fields as the
-// public type broker.Env, because one is converted to the other. That type describes the fields in full.
+// Env is everything outside the process that a broker uses. Tests replace its parts, and run whole
+// brokers on a memory file system and in-process connections in one testing/synctest bubble.
 type Env struct {
-	FS                 vfs.FS
-	Listen             func(ctx context.Context, address string) (net.Listener, error)
-	ListenLocal        func(path string) (net.Listener, error) // opens a Unix socket for commands on this host; may be nil
-	Dial               func(ctx context.Context, address string) (net.Conn, error)
-	Resolve            func(ctx context.Context, host string) ([]string, error) // may be nil
-	FileID             func(path string) (string, error)                        // identifies an open file across hosts and boots; may be nil
-	Hostname           func(ctx context.Context) string
-	OpenZooKeeperStore func(path string) (zkserver.Store, error) // for the embedded ZooKeeper
+	FS vfs.FS
+	// Listen opens a socket at host:port.
+	Listen func(ctx context.Context, address string) (net.Listener, error)
+	// ListenLocal opens a socket at a path, for commands of this host's administrator. If it is nil, the commands reach a
+	// running embedded ZooKeeper only by its TCP address.
+	ListenLocal func(path string) (net.Listener, error)
+	// Dial connects to another broker or to ZooKeeper at host:port.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Resolve returns the addresses of a host name that stands for a whole ZooKeeper ensemble.
+	// If it is nil, Dial gets the name.
+	Resolve func(ctx context.Context, host string) ([]string, error)
+	// FileID identifies an open file: no other file that is open at the same time, on any host, has the same id. The id
+	// must change with each boot. A broker stores the ids of its lock files. If it finds the same ids after a crash, that
+	// proves that the previous process is dead, and that the host has not rebooted.
+	//
+	// If FileID is nil or fails, a broker that starts after a crash waits until the ZooKeeper session of the previous
+	// process expires. The broker then also treats its logs as if the host had rebooted.
+	FileID func(path string) (string, error)
+	// Hostname returns the name by which other hosts reach this host.
+	Hostname func(ctx context.Context) string
+	// OpenZooKeeperStore opens the store of the embedded ZooKeeper, a plain file at path.
+	OpenZooKeeperStore func(path string) (zkserver.Store, error)
 	Logger             *slog.Logger
-	HeapBytes          int64 // the maximum size of the heap, or 0 if it is unknown
+	// HeapBytes is the maximum size of the heap, or 0 if it is unknown.
+	HeapBytes int64
 }
 
 // New returns the environment of this host: its file system and network.
@@ -48,6 +64,16 @@ func New(logger *slog.Logger) Env {
 		},
 		Logger: logger,
 	}
+}
+
+// Validate returns an error if a part is missing that must not be nil.
+func (e Env) Validate() error {
+	hasNetwork := e.Listen != nil && e.Dial != nil && e.Hostname != nil
+	hasStorage := e.FS != nil && e.OpenZooKeeperStore != nil
+	if !hasNetwork || !hasStorage || e.Logger == nil {
+		return errors.New("broker: an Env needs all of its parts")
+	}
+	return nil
 }
 
 // WithLogger returns a copy of e with another logger.

@@ -1,6 +1,5 @@
 // Package offline implements the commands that work on ZooKeeper and the log directories instead of sending requests to a
-// broker: backup, restore, changes of users, and reading znodes. They work while the broker is stopped. Package broker exports
-// them.
+// broker: backup, restore, changes of users, and reading znodes. They work while the broker is stopped.
 //
 // A broker either uses an external ZooKeeper, or runs an "embedded" one in its own process. The embedded one keeps its data in
 // a file in a log directory, its "store". A command thus has three ways to ZooKeeper: the external servers, the embedded one of

@@ -22,7 +22,7 @@ const currentSession = 0
 
 // ProtectZnodes gives the znodes of a cluster the ACLs that zookeeper.set.acl=true gives to new ones: only the brokers' ZooKeeper
 // user may change them. It returns where the ZooKeeper is, and the number of znodes. Brokers may run.
-// It is safe to call it again.
+// It is safe to call it again. It changes nothing and returns an error if the new ACLs would lock out a broker that runs.
 func ProtectZnodes(ctx context.Context, settings *config.Settings, logger *slog.Logger) (place string, znodes int, err error) {
 	if !settings.Broker().ZooKeeper.SetACL {
 		return "", 0, errors.New("the settings need zookeeper.set.acl=true, and a ZooKeeper that others can reach; " +

@@ -31,7 +31,7 @@ type BackupInfo struct {
 }
 
 // Backup reads the cluster's state from ZooKeeper, and writes it to out. Brokers may run meanwhile.
-// docs/design/stored-formats.md describes the format.
+// docs/design/stored-formats.md describes the format. After an error, out may have a part of a backup, which no restore accepts.
 func Backup(ctx context.Context, settings *config.Settings, out io.Writer, logger *slog.Logger) (info BackupInfo, err error) {
 	a, root, err := openWithoutChroot(ctx, settings, logger)
 	defer func() { err = errors.Join(err, a.close(context.WithoutCancel(ctx))) }()
@@ -57,7 +57,10 @@ type RestoreQuestion struct {
 }
 
 // Restore writes the content of a backup to ZooKeeper. All brokers of the cluster must be stopped. If there is a
-// cluster already, Restore calls replace, and goes on if that returns nil.
+// cluster already, Restore calls replace, and goes on if that returns nil. A cluster whose id differs from the backup's is replaced
+// only if it has no topics, and if the log directories belong to the backup's cluster.
+//
+// Restore reads and checks the whole input before it changes anything, and keeps it in compressed form.
 func Restore(
 	ctx context.Context, settings *config.Settings, in io.Reader, replace func(RestoreQuestion) error, logger *slog.Logger,
 ) (info BackupInfo, err error) {

@@ -21,9 +21,12 @@ import (
 // A running broker serves HTTP on a Unix socket in one of its log directories. This file has the client, which commands on the
 // same host use. The host name in its URLs is ignored.
 
+// Renewal says what a listener did when the broker read its stores again.
+type Renewal = listener.Renewal
+
 // RenewCertificates makes the running broker with these settings read the files of its key stores and
 // trust stores again. It returns what each listener with TLS has done, sorted by name.
-func RenewCertificates(ctx context.Context, settings *config.Settings) ([]listener.Renewal, error) {
+func RenewCertificates(ctx context.Context, settings *config.Settings) ([]Renewal, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://broker/certificates", nil)
 	if err != nil {
 		return nil, err
@@ -34,7 +37,7 @@ func RenewCertificates(ctx context.Context, settings *config.Settings) ([]listen
 		return nil, errors.Unwrap(err) // drops the *url.Error around the cause, whose made-up URL would confuse the user
 	}
 	defer response.Body.Close()
-	var renewals []listener.Renewal
+	var renewals []Renewal
 	if response.StatusCode != http.StatusOK {
 		text, _ := io.ReadAll(io.LimitReader(response.Body, 1000))
 		return nil, fmt.Errorf("the broker responds with %s: %s", response.Status, strings.TrimSpace(string(text)))

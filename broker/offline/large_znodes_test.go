@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/offline"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
@@ -72,9 +73,9 @@ func (c *largeCluster) backUpAndRestore() {
 	c.Helper()
 	var file bytes.Buffer
 	quiet := slog.New(slog.DiscardHandler)
-	_, err := broker.Backup(c.Context(), c.settings(), &file, quiet)
+	_, err := offline.Backup(c.Context(), c.settings(), &file, quiet)
 	c.ok(err)
-	_, err = broker.Restore(c.Context(), c.settings(), file.Bytes(), func(broker.RestoreQuestion) error { return nil }, quiet)
+	_, err = offline.Restore(c.Context(), c.settings(), &file, func(offline.RestoreQuestion) error { return nil }, quiet)
 	c.ok(err)
 }
 
