@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/report/accessstatus"
-	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/security/scram"
 )
@@ -47,7 +47,7 @@ func testAuthorizer(open bool, superUsers ...string) Authorizer {
 		{Client: accessstatus.Client{Principal: "User:b2", Host: "192.0.2.2"}, Mechanism: "PLAIN"},
 	}}
 	for _, name := range superUsers {
-		a.Policy.SuperUsers = append(a.Policy.SuperUsers, security.User(name))
+		a.Policy.SuperUsers = append(a.Policy.SuperUsers, protocol.User(name))
 	}
 	return a
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -16,7 +15,7 @@ import (
 
 // CheckPrincipal returns an error unless the text has a type and a name, as in User:alice.
 func CheckPrincipal(principal string) error {
-	if _, err := security.ParsePrincipal(principal); err != nil {
+	if _, err := protocol.ParsePrincipal(principal); err != nil {
 		return fmt.Errorf("%q is no principal; write User:%s", principal, strings.TrimPrefix(principal, ":"))
 	}
 	return nil
@@ -43,10 +42,10 @@ func (a ACL) mistakes() (errs []error) {
 	return errs
 }
 
-func (a ACL) principalMistake(parsed security.Principal) error {
+func (a ACL) principalMistake(parsed protocol.Principal) error {
 	user := strings.TrimSpace(parsed.Name)
 	switch {
-	case parsed != security.User(user): // the principal's type is not "User", or its name has spaces around it
+	case parsed != protocol.User(user): // the principal's type is not "User", or its name has spaces around it
 		return fmt.Errorf("the principal %q matches no client; write User:%s", a.Principal, user)
 	case user != acl.Any && strings.HasSuffix(user, acl.Any):
 		return fmt.Errorf("the * in %s is no wildcard; write User:* for everybody, or name each user", a.Principal)
@@ -95,15 +94,15 @@ func (a ACL) doubt() string {
 	address, _ := netip.ParseAddr(a.Host)   // the zero address for * and for a network
 	written, _ := netip.ParsePrefix(a.Host) // the zero prefix unless the host is a network
 	switch user := b.Principal.Name; {
-	case strings.Contains(user, security.UserType+":"): // as in User:alice,User:bob
+	case strings.Contains(user, protocol.UserType+":"): // as in User:alice,User:bob
 		return fmt.Sprintf("%q is the name of one user; write User: once, and give each principal its own ACL", user)
 	case user != acl.Any && strings.Contains(user, acl.Any):
 		return fmt.Sprintf("the * in %s is no wildcard; write User:* for everybody, or name each user", a.Principal)
-	case user != security.Anonymous.Name && strings.EqualFold(user, security.Anonymous.Name):
-		return fmt.Sprintf("clients without a login are %s, and not %s", security.Anonymous, a.Principal)
+	case user != protocol.Anonymous.Name && strings.EqualFold(user, protocol.Anonymous.Name):
+		return fmt.Sprintf("clients without a login are %s, and not %s", protocol.Anonymous, a.Principal)
 	case !b.IsWildcard() && strings.Contains(b.Name, acl.Any):
 		return fmt.Sprintf("the * in %q is no wildcard; an ACL is for one name, for a prefix, or with * alone for all names", b.Name)
-	case b.Type == acl.User && b.Kind == acl.Literal && !b.IsWildcard() && !strings.HasPrefix(b.Name, security.UserType+":"):
+	case b.Type == acl.User && b.Kind == acl.Literal && !b.IsWildcard() && !strings.HasPrefix(b.Name, protocol.UserType+":"):
 		// A resource of the type User is the owner of delegation tokens, and its name must be a whole principal.
 		return fmt.Sprintf("the resource %q matches no owner of tokens; write User:%s", b.Name, b.Name)
 	case address.IsUnspecified():

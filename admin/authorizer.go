@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/report"
 	"github.com/gracchus-mq/gracchus/protocol/report/accessstatus"
-	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -82,9 +82,9 @@ func MayAllowEveryone(ctx context.Context, client *kgo.Client) bool {
 	})
 }
 
-// principalOf parses a principal. Unlike security.ParsePrincipal, it also accepts those that brokers store although no client
+// principalOf parses a principal. Unlike protocol.ParsePrincipal, it also accepts those that brokers store although no client
 // can have them, such as "User:".
-func principalOf(text string) security.Principal {
+func principalOf(text string) protocol.Principal {
 	kind, name, _ := strings.Cut(text, ":")
-	return security.Principal{Type: kind, Name: name}
+	return protocol.Principal{Type: kind, Name: name}
 }

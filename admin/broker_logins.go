@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/report"
 	"github.com/gracchus-mq/gracchus/protocol/report/accessstatus"
 	"github.com/gracchus-mq/gracchus/protocol/report/clientstatus"
-	"github.com/gracchus-mq/gracchus/security"
 )
 
 // BrokerLogins has the principals with which the live brokers log in to each other.
@@ -67,7 +67,7 @@ func loginsSeenBy(ctx context.Context, client *kgo.Client, asked, wanted []int32
 		for _, a := range r.Report.Applications {
 			isWanted := slices.ContainsFunc(wanted, func(id int32) bool { return isClientIDOf(id, a.ClientID) })
 			if a.Broker && a.Connections > 0 && isWanted {
-				seen := accessstatus.Client{Principal: security.User(a.User).String(), Host: a.Address}
+				seen := accessstatus.Client{Principal: protocol.User(a.User).String(), Host: a.Address}
 				logins = append(logins, accessstatus.Login{Client: seen})
 			}
 		}

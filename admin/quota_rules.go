@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // CheckQuotaName returns an error unless the entity can have a quota with this name, such as producer_byte_rate.
@@ -30,7 +30,7 @@ func (e QuotaEntity) Warnings(set []Property, remove []string) (warnings []strin
 	for _, kind := range e.types() {
 		name := e[kind]
 		meansDefault := strings.HasSuffix(name, "*") || name == "<default>" || name == "(default)"
-		looksLikePrincipal := strings.HasPrefix(name, security.UserType+":") // ACLs need User:alice, but quotas only alice
+		looksLikePrincipal := strings.HasPrefix(name, protocol.UserType+":") // ACLs need User:alice, but quotas only alice
 		if looksLikePrincipal || meansDefault {
 			warnings = append(warnings, fmt.Sprintf("the quota is only for the %s with exactly the name %q; "+
 				"write the plain name, or set the default for all",

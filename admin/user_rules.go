@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/report/accessstatus"
-	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/security/scram"
 )
@@ -76,7 +76,7 @@ func (c PasswordChange) Warnings(reported Authorizer) (warnings []string) {
 	if len(c.Present) == 0 {
 		return c.warningsForNewUser(reported)
 	}
-	principal := security.User(c.User).String()
+	principal := protocol.User(c.User).String()
 	if c.endsPassword() {
 		isBrokersLogin := func(l accessstatus.Login) bool {
 			isItsMechanism := func(m scram.Mechanism) bool { return m.String() == l.Mechanism }
@@ -107,15 +107,15 @@ func (c PasswordChange) warningsForNewUser(reported Authorizer) (warnings []stri
 	if err := CheckVisibleName(c.User); err != nil {
 		warnings = append(warnings, err.Error())
 	}
-	principal := security.User(c.User)
-	plain, hasType := strings.CutPrefix(c.User, security.UserType+":")
+	principal := protocol.User(c.User)
+	plain, hasType := strings.CutPrefix(c.User, protocol.UserType+":")
 	switch {
 	case hasType:
 		warnings = append(warnings, fmt.Sprintf("ACLs for %s do not apply to a user with the name %q; write the plain name %q",
 			c.User, c.User, plain))
 	case c.User == acl.Any:
 		warnings = append(warnings, "no ACL can name only the user *, because User:* is everybody")
-	case principal == security.Anonymous:
+	case principal == protocol.Anonymous:
 		warnings = append(warnings, fmt.Sprintf("clients without a login are also %s, so they share the ACLs of this user", principal))
 	}
 	if slices.Contains(reported.Policy.SuperUsers, principal) {

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/authn"
-	"github.com/gracchus-mq/gracchus/security/jaas"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 	"github.com/gracchus-mq/gracchus/security/tlsconf/tlsconftest"
 )

@@ -9,8 +9,8 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/internaltopic"
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 	"github.com/gracchus-mq/gracchus/internal/testkit/smallcluster"
-	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
 // Option changes the cluster that Start starts.

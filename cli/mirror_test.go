@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/gracchus-mq/gracchus/cli/exit"
-	"github.com/gracchus-mq/gracchus/security/jaas"
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 )
 
 func TestMirror(t *testing.T) {

@@ -6,13 +6,13 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // Authorizer has the settings of authorization.
 type Authorizer struct {
 	Enabled       bool                 // authorizer.class.name is set; otherwise everybody may do everything
-	SuperUsers    []security.Principal // super.users
+	SuperUsers    []protocol.Principal // super.users
 	AllowUnlisted bool                 // allow.everyone.if.no.acl.found
 	// ZooKeeper (authorizer.zookeeper.*) is where the ACLs are stored. If it is nil, they are in
 	// the cluster's ZooKeeper.
@@ -72,7 +72,7 @@ func authorizerOf(v values, given map[string]string, java JVM, cluster *ZooKeepe
 		if text == "" {
 			continue
 		}
-		p, err := security.ParsePrincipal(text)
+		p, err := protocol.ParsePrincipal(text)
 		if err != nil {
 			return a, wrongValue("super.users", text, "principals such as User:alice, separated by semicolons")
 		}
@@ -150,9 +150,9 @@ func (a *Authorizer) warnings(given map[string]string) (list []string) {
 		return list
 	}
 	for _, p := range a.SuperUsers {
-		if p.Type != security.UserType {
+		if p.Type != protocol.UserType {
 			list = append(list, fmt.Sprintf("super.users: %s is nobody, because all principals are of the type %s: write %s:%s",
-				p, security.UserType, security.UserType, p.Name))
+				p, protocol.UserType, protocol.UserType, p.Name))
 		}
 	}
 	return list

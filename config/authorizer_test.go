@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 func TestAuthorizer(t *testing.T) {
@@ -17,7 +17,7 @@ func TestAuthorizer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := Authorizer{Enabled: true, AllowUnlisted: true, AuditMaxBytes: 1 << 30, SuperUsers: []security.Principal{security.User("a"), security.User("CN=b,O=c:d"), {Type: "user", Name: "x"}}}
+	want := Authorizer{Enabled: true, AllowUnlisted: true, AuditMaxBytes: 1 << 30, SuperUsers: []protocol.Principal{protocol.User("a"), protocol.User("CN=b,O=c:d"), {Type: "user", Name: "x"}}}
 	if got := s.Broker().Authorizer; !reflect.DeepEqual(got, want) {
 		t.Errorf("authorizer %+v", got)
 	}

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 	"github.com/gracchus-mq/gracchus/internal/java/jvm"
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
-	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
 // Client has the settings with which a program connects to a cluster. They are in a file with the

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/security/jaas"
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 )
 
 func parseClient(lines ...string) (*Client, error) {

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/config/internal/imageenv"
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
-	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
 // LoadEnvironment is Load for a broker in a container. Environment variables with the names of Kafka's

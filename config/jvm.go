@@ -8,9 +8,9 @@ import (
 	"os"
 	"strings"
 
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 	"github.com/gracchus-mq/gracchus/internal/java/jvm"
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
-	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
 // JVM has the settings that Kafka takes from the options of its Java process, and not from

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 	"github.com/gracchus-mq/gracchus/internal/java/jvm"
-	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
 // OAuth has the settings of OAUTHBEARER on one listener.

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 	"github.com/gracchus-mq/gracchus/internal/java/jvm"
-	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
 func TestOAuth(t *testing.T) {

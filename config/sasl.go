@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/security/jaas"
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 )
 
 // This file builds the SASL settings of each listener. Properties have up to three levels, and the most specific one wins. These

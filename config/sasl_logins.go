@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 	"github.com/gracchus-mq/gracchus/internal/java/jvm"
-	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
 // This file finds the JAAS login modules of a listener: in the properties, or in Java's login file.

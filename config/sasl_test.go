@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 	"github.com/gracchus-mq/gracchus/internal/java/jvm"
-	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
 // withLogins are settings of a broker with a listener for clients and one for brokers, which log in.

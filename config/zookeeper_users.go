@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 	"github.com/gracchus-mq/gracchus/internal/java/jvm"
-	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
 // This file decides who may log in to the embedded ZooKeeper.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/scram"
 )
 
@@ -54,7 +54,7 @@ func addUser(r *request) (*dialog, error) {
 		p.Text = "The user can log in at once, with all rights that its name has already."
 		p.Button = "Add the user"
 		p.done = outcome{Title: "The user is added", Text: "The user " + quote(name) + " can log in.",
-			Links: []linkView{backToUsers, link("Show the rights", "/rights", "principal", security.User(name).String())}}
+			Links: []linkView{backToUsers, link("Show the rights", "/rights", "principal", protocol.User(name).String())}}
 		p.do = func(r *request) error {
 			if err := checkUserIsNew(r, name); err != nil { // somebody may have added the user since the preview
 				return err
@@ -157,7 +157,7 @@ func deleteUser(r *request) (*dialog, error) {
 		p.Text = "This deletes the passwords of the user. Its ACLs, quotas and delegation tokens stay."
 		p.Button = "Delete the user"
 		p.done = outcome{Title: "The user is deleted", Text: "The user " + quote(name) + " has no password for SCRAM any more."}
-		principal := security.User(name).String()
+		principal := protocol.User(name).String()
 		// Ignore the error, which is normal if there is no authorizer.
 		acls, _ := admin.FindACLs(r.Context(), r.ownBroker(), []admin.ACLFilter{admin.ACLsOf(principal)})
 		if len(acls) > 0 {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/security/authlimit"
 )
@@ -164,7 +164,7 @@ func (c *Console) servePage(w http.ResponseWriter, hr *http.Request, rt route) {
 		admin:    kadm.NewClient(client),
 		actions:  c.actions,
 	}
-	principal, _ := security.ParsePrincipal(r.principal()) // cannot fail: the text always has a type, as in "User:alice"
+	principal, _ := protocol.ParsePrincipal(r.principal()) // cannot fail: the text always has a type, as in "User:alice"
 	r.rights = &ownRights{
 		principal: principal, client: client, ownBroker: r.ownBroker(), acls: c.local.acls, known: map[resource]acl.Operations{},
 	}

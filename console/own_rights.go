@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -26,7 +26,7 @@ var (
 // ownRights finds out which rights the user has, so that pages offer only the actions that can succeed. It asks the brokers
 // for the "authorized operations" of a resource. Where they give none, it evaluates the ACLs of the broker in which the console runs.
 type ownRights struct {
-	principal security.Principal
+	principal protocol.Principal
 	client    *kgo.Client
 	ownBroker kmsg.Requestor
 	acls      func() *acl.Snapshot        // nil if that broker has no authorizer

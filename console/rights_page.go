@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -52,9 +52,9 @@ func resourceTypes() (names []string) {
 func showRights(r *request) error {
 	q := r.URL.Query()
 	given := cmp.Or(q.Get("principal"), r.principal()) // by default, the console's user
-	principal, err := security.ParsePrincipal(given)
+	principal, err := protocol.ParsePrincipal(given)
 	if err != nil {
-		principal = security.User(given) // a name without "User:"
+		principal = protocol.User(given) // a name without "User:"
 	}
 	p := rightsPage{Principal: principal.String(), Fields: []field{
 		{Name: "principal", Label: "User or principal", Value: given},
@@ -67,7 +67,7 @@ func showRights(r *request) error {
 		return r.show(page{title: securitySection.Title, content: p.html()})
 	}
 	switch {
-	case principal.Type != security.UserType:
+	case principal.Type != protocol.UserType:
 		p.Notes = []string{"No client has this principal. If it is the name of a user, write User: before it."}
 	case a.hidden:
 		p.Notes = []string{"This shows only what the ACLs say. The user may do more through super.users or allow.everyone.if.no.acl.found. " +
@@ -95,7 +95,7 @@ func showRights(r *request) error {
 }
 
 // answer fills in the principal's rights on the resources that match a filter. It uses the code with which brokers authorize.
-func (p *rightsPage) answer(a access, principal security.Principal, filter *acl.Filter) {
+func (p *rightsPage) answer(a access, principal protocol.Principal, filter *acl.Filter) {
 	snapshot := admin.ACLSnapshot(a.policy, a.acls)
 	mayCreate := func(r acl.Right) bool { return slices.Contains(r.Allowed, acl.Create) }
 	if filter.Type == acl.Topic && slices.ContainsFunc(snapshot.Rights(principal, acl.TheCluster), mayCreate) {

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -112,7 +112,7 @@ func showUsers(r *request) error {
 		if u.Err != nil {
 			passwords = append(passwords, sentence(explainRefusal(u.Err)))
 		}
-		principal := security.User(u.User).String()
+		principal := protocol.User(u.User).String()
 		actions := []linkView{
 			link("Change password", "/actions/change-password", "name", u.User),
 			link("Delete", "/actions/delete-user", "name", u.User),

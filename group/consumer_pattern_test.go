@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -44,7 +44,7 @@ func TestPatternIsResolved(t *testing.T) {
 	l.wait(time.Minute)
 	l.expect(beating("x", 3), "3")
 	denied := beating("x", 3)
-	denied.Subject = acl.NewSnapshot(acl.Policy{}).Subject(security.Anonymous, "h")
+	denied.Subject = acl.NewSnapshot(acl.Policy{}).Subject(protocol.Anonymous, "h")
 	l.wait(l.broker.Consumer.RegexRefresh)
 	l.expect(denied, "3")
 	l.expect(denied, "3")
@@ -151,7 +151,7 @@ func TestPatternFollowsChangedACLs(t *testing.T) {
 	l.changeTopic("other", 1)
 	l.wait(patternInterval + time.Millisecond)
 	denied := beating("x", 2)
-	denied.Subject = acl.NewSnapshot(acl.Policy{}).Subject(security.Anonymous, "h")
+	denied.Subject = acl.NewSnapshot(acl.Policy{}).Subject(protocol.Anonymous, "h")
 	l.expect(denied, "2")
 	l.expect(denied, "2 []")
 }

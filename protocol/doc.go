@@ -1,5 +1,5 @@
 // Package protocol holds what all of Kafka's requests have in common: frames, headers, API keys,
-// and the names of topics and partitions.
+// and the names of topics, partitions and principals.
 //
 // The requests and responses themselves are franz-go's kmsg types. Produce and Fetch are the exceptions: their handlers read the fields
 // directly from the frame, without allocating. Before kmsg decodes a request, this package checks that the frame has enough bytes for

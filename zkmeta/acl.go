@@ -6,7 +6,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -108,14 +108,14 @@ func readACL(r reader) (e acl.Entry) {
 	return e
 }
 
-// ParseACLPrincipal parses the principal of an ACL. Unlike security.ParsePrincipal, it accepts an
+// ParseACLPrincipal parses the principal of an ACL. Unlike protocol.ParsePrincipal, it accepts an
 // empty type or name, as Kafka does.
-func ParseACLPrincipal(text string) (security.Principal, error) {
+func ParseACLPrincipal(text string) (protocol.Principal, error) {
 	typeName, name, found := strings.Cut(text, ":")
 	if !found {
-		return security.Principal{}, fmt.Errorf("%q is not a principal: write it as User:name", text)
+		return protocol.Principal{}, fmt.Errorf("%q is not a principal: write it as User:name", text)
 	}
-	return security.Principal{Type: typeName, Name: name}, nil
+	return protocol.Principal{Type: typeName, Name: name}, nil
 }
 
 // constantName returns the spelling of a name as a Java constant: TRANSACTIONAL_ID for "TransactionalId".

@@ -11,7 +11,6 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkmetatest"
@@ -379,7 +378,7 @@ var protocols = []struct {
 	{name: "EditACLs", run: func(f *fixture) {
 		f.ok(f.c.ACLs.EnsurePaths(f.ctx))
 		p := acl.Pattern{Type: acl.TransactionalID, Kind: acl.Prefixed, Name: "t"}
-		a, b := acl.Entry{Principal: acl.Everyone, Host: acl.Any, Operation: acl.Write, Permission: acl.Allow}, acl.Entry{Principal: security.User("b"), Host: "h", Operation: acl.All, Permission: acl.Deny}
+		a, b := acl.Entry{Principal: acl.Everyone, Host: acl.Any, Operation: acl.Write, Permission: acl.Allow}, acl.Entry{Principal: protocol.User("b"), Host: "h", Operation: acl.All, Permission: acl.Deny}
 		edit := func(entries ...acl.Entry) {
 			f.Helper()
 			got := f.c.ACLs.Edit(f.ctx, []ACLEdit{{Pattern: p, Edit: func([]acl.Entry) []acl.Entry { return entries }}})[0]

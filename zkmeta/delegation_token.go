@@ -3,7 +3,7 @@ package zkmeta
 import (
 	"errors"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // delegationTokensPath is the parent of the delegation tokens, which are named by their ids.
@@ -17,9 +17,9 @@ var DelegationTokenChanges = ChangesNode{Path: "/delegation_token/token_changes"
 // clients authenticate is not there: brokers compute it from the id and a secret key that they share.
 type DelegationToken struct {
 	ID        string
-	Owner     security.Principal
-	Requester security.Principal // who has created it for Owner
-	Renewers  []security.Principal
+	Owner     protocol.Principal
+	Requester protocol.Principal // who has created it for Owner
+	Renewers  []protocol.Principal
 	IssuedMS  int64
 	ExpiresMS int64
 	MaxMS     int64 // the latest time to which it can be renewed
@@ -27,7 +27,7 @@ type DelegationToken struct {
 
 // Encode returns the node's data in version 3 of Kafka's format. Principals are URL-encoded there, as EncodeEntityName does it.
 func (t DelegationToken) Encode() ([]byte, error) {
-	if t.ID == "" || t.Owner == (security.Principal{}) || t.Requester == (security.Principal{}) {
+	if t.ID == "" || t.Owner == (protocol.Principal{}) || t.Requester == (protocol.Principal{}) {
 		return nil, errors.New("a delegation token needs an id, an owner and a requester")
 	}
 	renewers := make([]string, len(t.Renewers))
@@ -86,10 +86,10 @@ func readDelegationToken(r reader) (t DelegationToken) {
 }
 
 // principal decodes a URL-encoded principal. key is its JSON key, for the error.
-func (r reader) principal(key, encoded string) (p security.Principal) {
+func (r reader) principal(key, encoded string) (p protocol.Principal) {
 	name, err := DecodeEntityName(encoded)
 	if err == nil {
-		p, err = security.ParsePrincipal(name)
+		p, err = protocol.ParsePrincipal(name)
 	}
 	if err != nil {
 		r.failf("%q: %w", key, err)

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
 var exampleToken = DelegationToken{
-	ID: "mZ3aHYLPTfqOrLCDSrZXQA", Owner: security.User("CN=a b,O=*"), Requester: security.User("admin"), Renewers: []security.Principal{security.User("r~")},
+	ID: "mZ3aHYLPTfqOrLCDSrZXQA", Owner: protocol.User("CN=a b,O=*"), Requester: protocol.User("admin"), Renewers: []protocol.Principal{protocol.User("r~")},
 	IssuedMS: 1, MaxMS: 3, ExpiresMS: 2,
 }
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/internal/lists"
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -73,6 +73,6 @@ func (s accessState) removesRights(steps []Step, rights []right) bool {
 
 // authorWith returns the rights of the author under these ACLs.
 func (s accessState) authorWith(acls []admin.ACL) acl.Subject {
-	principal, _ := security.ParsePrincipal(s.Author.Principal) // an unknown author matches only User:*
+	principal, _ := protocol.ParsePrincipal(s.Author.Principal) // an unknown author matches only User:*
 	return admin.ACLSnapshot(s.Policy, acls).Subject(principal, s.Author.Host)
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/testkit/seeds"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/report/accessstatus"
-	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -34,7 +34,7 @@ func randomACLs(random *rand.Rand, users ...string) (all []admin.ACL) {
 			Pattern: pick(random, literal(acl.Topic, acl.Any), prefix("a"), prefix("a"), prefix("ab"), prefix("ab"),
 				literal(acl.Topic, "a"), literal(acl.Topic, "ab"), literal(acl.Topic, "abc"), literal(acl.Topic, "b"), acl.TheCluster),
 			Entry: acl.Entry{
-				Principal: security.User(pick(random, users...)), Host: pick(random, acl.Any, acl.Any, "10.0.0.1"),
+				Principal: protocol.User(pick(random, users...)), Host: pick(random, acl.Any, acl.Any, "10.0.0.1"),
 				Operation:  pick(random, acl.All, acl.Read, acl.Write, acl.Describe),
 				Permission: pick(random, acl.Allow, acl.Allow, acl.Deny),
 			},
@@ -52,7 +52,7 @@ func decisions(open bool, acls []admin.ACL) (all []acl.Operations) {
 	snapshot := admin.ACLSnapshot(acl.Policy{AllowUnlisted: open}, acls)
 	for _, user := range []string{"x", "y", "other", "nobody"} {
 		for _, host := range []string{"10.0.0.1", "10.0.0.2"} {
-			subject := snapshot.Subject(security.User(user), host)
+			subject := snapshot.Subject(protocol.User(user), host)
 			all = append(all, subject.Allowed(acl.Cluster, acl.ClusterName))
 			for _, topic := range []string{"a", "ab", "abc", "abz", "az", "b", "z"} {
 				all = append(all, subject.Allowed(acl.Topic, topic))
@@ -253,7 +253,7 @@ func TestOrderKeepsTheAuthorsRights(t *testing.T) {
 		plan := NewPlan(parse(t, "topics: {new: }\nacls: {User:app: [{cluster: true, allow: Describe}, {topic: new, allow: Create}]}"), c)
 		expectSteps(t, plan.Order(nil), "create new", "+allow User:app Create on topic new", "+allow User:app Describe on cluster kafka-cluster")
 
-		c.authorizer.Policy.SuperUsers = []security.Principal{security.User("me")}
+		c.authorizer.Policy.SuperUsers = []protocol.Principal{protocol.User("me")}
 		expectSteps(t, plan.Order(nil), "+allow User:app Create on topic new", "create new", "+allow User:app Describe on cluster kafka-cluster")
 	})
 	t.Run("the right to change ACLs goes last", func(t *testing.T) {
@@ -266,7 +266,7 @@ func TestOrderKeepsTheAuthorsRights(t *testing.T) {
 func TestACLsOfAPatternChangeInOneRequest(t *testing.T) {
 	var all []admin.ACL
 	for i, name := range []string{"a", "b", "a", "c", "a", "d"} {
-		all = append(all, aclOf(acl.Binding{Pattern: literal(acl.Topic, name), Entry: acl.Entry{Principal: security.User(fmt.Sprint(i))}}))
+		all = append(all, aclOf(acl.Binding{Pattern: literal(acl.Topic, name), Entry: acl.Entry{Principal: protocol.User(fmt.Sprint(i))}}))
 	}
 	var got []string
 	for _, request := range ACLRequests(all, 2) {

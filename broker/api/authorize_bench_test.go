@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -19,10 +19,10 @@ func BenchmarkACLs(b *testing.B) {
 		if i%20 == 0 {
 			p.Kind = acl.Prefixed
 		}
-		changed[p] = []acl.Entry{{Principal: security.User(fmt.Sprint("u", i%50)), Host: acl.Any, Operation: acl.Write, Permission: acl.Allow}}
+		changed[p] = []acl.Entry{{Principal: protocol.User(fmt.Sprint("u", i%50)), Host: acl.Any, Operation: acl.Write, Permission: acl.Allow}}
 	}
 	for _, p := range []acl.Pattern{{Type: acl.Topic, Kind: acl.Literal, Name: "t"}, {Type: acl.Cluster, Kind: acl.Literal, Name: acl.ClusterName}} {
-		changed[p] = []acl.Entry{{Principal: security.Anonymous, Host: acl.Any, Operation: acl.All, Permission: acl.Allow}}
+		changed[p] = []acl.Entry{{Principal: protocol.Anonymous, Host: acl.Any, Operation: acl.All, Permission: acl.Allow}}
 	}
 	snapshot := acl.NewSnapshot(acl.Policy{}).With(changed)
 	for _, c := range []struct {

@@ -16,7 +16,6 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/security/audit"
 )
@@ -28,7 +27,7 @@ type aclWorld struct {
 }
 
 // everything lets the test set up the broker.
-var everything = acl.Policy{SuperUsers: []security.Principal{security.Anonymous}}
+var everything = acl.Policy{SuperUsers: []protocol.Principal{protocol.Anonymous}}
 
 func newACLWorld(t *testing.T, log *audit.Log) *aclWorld {
 	t.Helper()
@@ -55,7 +54,7 @@ func (w *aclWorld) allow(list ...string) {
 			permission, operations = acl.Deny, denied
 		}
 		for o := range strings.SplitSeq(operations, ",") {
-			e := acl.Entry{Principal: security.Anonymous, Host: acl.Any, Operation: acl.ParseOperation(o), Permission: permission}
+			e := acl.Entry{Principal: protocol.Anonymous, Host: acl.Any, Operation: acl.ParseOperation(o), Permission: permission}
 			if p.Type == acl.UnknownType || e.Operation == acl.UnknownOperation {
 				w.t.Fatalf("%q is no ACL", text)
 			}

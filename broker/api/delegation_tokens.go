@@ -10,7 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster/tokens"
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -23,7 +23,7 @@ func mayUseTokens(r *server.Request) bool {
 	if strings.HasPrefix(r.Listener.Protocol, "SASL_") {
 		return true
 	}
-	return r.Listener.Protocol == "SSL" && r.Principal != security.Anonymous
+	return r.Listener.Protocol == "SSL" && r.Principal != protocol.Anonymous
 }
 
 // createDelegationToken makes a token. Any client that has the token can authenticate as the token's owner.
@@ -32,7 +32,7 @@ func (h *securityHandlers) createDelegationToken(
 ) error {
 	owner := r.Principal
 	if req.OwnerPrincipalName != nil && *req.OwnerPrincipalName != "" {
-		owner = security.Principal{Name: *req.OwnerPrincipalName}
+		owner = protocol.Principal{Name: *req.OwnerPrincipalName}
 		if req.OwnerPrincipalType != nil {
 			owner.Type = *req.OwnerPrincipalType
 		}
@@ -58,7 +58,7 @@ func (h *securityHandlers) createDelegationToken(
 }
 
 func (h *securityHandlers) createToken(
-	ctx context.Context, r *server.Request, owner security.Principal, req *kmsg.CreateDelegationTokenRequest,
+	ctx context.Context, r *server.Request, owner protocol.Principal, req *kmsg.CreateDelegationTokenRequest,
 ) (tokens.Token, error) {
 	if !mayUseTokens(r) {
 		return tokens.Token{}, kerr.DelegationTokenRequestNotAllowed
@@ -67,11 +67,11 @@ func (h *securityHandlers) createToken(
 	if owner != r.Principal && !authorizeOne(r, acl.CreateTokens, acl.User, owner.String()) {
 		return tokens.Token{}, kerr.DelegationTokenAuthorizationFailed
 	}
-	renewers := make([]security.Principal, len(req.Renewers))
+	renewers := make([]protocol.Principal, len(req.Renewers))
 	for i, p := range req.Renewers {
-		renewers[i] = security.Principal{Type: p.PrincipalType, Name: p.PrincipalName}
+		renewers[i] = protocol.Principal{Type: p.PrincipalType, Name: p.PrincipalName}
 	}
-	if slices.ContainsFunc(renewers, func(p security.Principal) bool { return p.Type != security.UserType }) {
+	if slices.ContainsFunc(renewers, func(p protocol.Principal) bool { return p.Type != protocol.UserType }) {
 		return tokens.Token{}, kerr.InvalidPrincipalType
 	}
 	return h.tokens.Create(ctx, owner, r.Principal, renewers, req.MaxLifetimeMillis)
@@ -140,7 +140,7 @@ func (h *securityHandlers) describeDelegationToken(
 // A principal in req.Owners matches the tokens that it owns, and also those that it has requested or is allowed to renew.
 func isRequested(req *kmsg.DescribeDelegationTokenRequest, t tokens.Token) bool {
 	return req.Owners == nil || slices.ContainsFunc(req.Owners, func(o kmsg.DescribeDelegationTokenRequestOwner) bool {
-		return t.Concerns(security.Principal{Type: o.PrincipalType, Name: o.PrincipalName})
+		return t.Concerns(protocol.Principal{Type: o.PrincipalType, Name: o.PrincipalName})
 	})
 }
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -49,7 +49,7 @@ func (c *manyTopics) lead(first, end int, leader int32) {
 
 // someTopics returns a client that may read the topics whose names have a prefix.
 func someTopics(prefix string) acl.Subject {
-	user := security.User("u")
+	user := protocol.User("u")
 	return acl.NewSnapshot(acl.Policy{}).With(map[acl.Pattern][]acl.Entry{
 		{Type: acl.Topic, Kind: acl.Prefixed, Name: prefix}: {{Principal: user, Host: acl.Any, Operation: acl.Read, Permission: acl.Allow}},
 	}).Subject(user, "host")

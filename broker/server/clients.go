@@ -7,7 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/clienttable"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/report/clientstatus"
-	"github.com/gracchus-mq/gracchus/security"
 )
 
 // This file connects the server with the table of clients (package clienttable). The table groups connections into applications, by
@@ -65,7 +64,7 @@ func (c *conn) identify(h *protocol.RequestHeader) {
 		return
 	}
 	user := c.peer.principal.Name
-	if c.peer.principal.Type != security.UserType { // only the usual type User is left out of the name
+	if c.peer.principal.Type != protocol.UserType { // only the usual type User is left out of the name
 		user = c.peer.principal.String()
 	}
 	c.srv.applications.Identify(c.client, clientstatus.Identity{

@@ -4,7 +4,7 @@ import (
 	"net"
 	"sync/atomic"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -15,7 +15,7 @@ type peer struct {
 	listener *Listener
 	host     string // the address without port
 
-	principal security.Principal
+	principal protocol.Principal
 	session   *session  // the result of the last authentication, nil if there was none
 	aclHost   string    // host in the spelling of ACLs; "" if nothing is decided by ACLs
 	rights    acl.Cache // the decisions of the ACLs; see updateRights
@@ -27,7 +27,7 @@ type peer struct {
 }
 
 func (p *peer) init(s *Server, l *Listener, nc net.Conn) {
-	*p = peer{srv: s, listener: l, host: remoteHost(nc), principal: security.Anonymous, rights: acl.NewCache(acl.Unrestricted)}
+	*p = peer{srv: s, listener: l, host: remoteHost(nc), principal: protocol.Anonymous, rights: acl.NewCache(acl.Unrestricted)}
 	if s.cfg.ACLs != nil && !l.Internal {
 		p.aclHost = acl.Host(p.host)
 		p.rights = acl.Cache{} // no longer unrestricted; updateRights fills it for each request

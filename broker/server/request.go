@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/security"
 )
 
 // Request is the request that a handler processes. The Request and its Body must not be used after the
@@ -21,7 +20,7 @@ type Request struct {
 	// listener.
 	Listener   *Listener
 	ClientHost string // address without port
-	Principal  security.Principal
+	Principal  protocol.Principal
 
 	usage // what the request uses of its client's quotas
 

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
 
@@ -53,7 +52,7 @@ func (s *wordsServer) Step(token []byte) ([]byte, bool, error) {
 	case !s.asked || len(token) == 0:
 		return nil, false, sasl.ErrInvalidCredentials
 	}
-	s.identity = sasl.Identity{Principal: security.User(string(token)), Expires: s.expires}
+	s.identity = sasl.Identity{Principal: protocol.User(string(token)), Expires: s.expires}
 	return nil, true, nil
 }
 
@@ -196,7 +195,7 @@ func TestAuthenticationWithoutHandshake(t *testing.T) {
 }
 
 func TestReauthentication(t *testing.T) {
-	bob := &session{mechanism: "WORDS", identity: sasl.Identity{Principal: security.User("bob")}, reauthBeganAt: time.Unix(5, 0)}
+	bob := &session{mechanism: "WORDS", identity: sasl.Identity{Principal: protocol.User("bob")}, reauthBeganAt: time.Unix(5, 0)}
 	mechanisms := fakeMechanisms{names: []string{"PLAIN", "WORDS"}, maxSession: time.Second}
 	for name, packets := range map[string][][2]string{
 		"same user": {{string(shakeHands(1, "WORDS")), "handshake 0 PLAIN,WORDS"}, {string(authenticate(1, "I am")), `authenticate 0 "who"`},

@@ -24,9 +24,9 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/internal/network"
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
-	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
 // testCluster has three simulated brokers with SASL and ACLs. Broker 1 is the controller. The user admin is a super user, and each

@@ -9,8 +9,8 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
-	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
 // withFirewalls runs a test for each way in which a firewall can close broker 3 to the commands.

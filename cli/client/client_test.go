@@ -17,7 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cluster/dialer"
-	"github.com/gracchus-mq/gracchus/security/jaas"
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 	"github.com/gracchus-mq/gracchus/security/tlsconf/tlsconftest"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"go.uber.org/goleak"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
@@ -50,7 +50,7 @@ func (s *store) close() {
 }
 
 func binding(kind acl.PatternKind, name, user string, permission acl.Permission) acl.Binding {
-	return acl.Binding{Pattern: acl.Pattern{Type: acl.Topic, Kind: kind, Name: name}, Entry: acl.Entry{Principal: security.User(user), Host: acl.Any, Operation: acl.Read, Permission: permission}}
+	return acl.Binding{Pattern: acl.Pattern{Type: acl.Topic, Kind: kind, Name: name}, Entry: acl.Entry{Principal: protocol.User(user), Host: acl.Any, Operation: acl.Read, Permission: permission}}
 }
 
 func (s *store) create(list ...acl.Binding) {
@@ -64,7 +64,7 @@ func (s *store) create(list ...acl.Binding) {
 func (s *store) users(topic string) string {
 	var users []string
 	for _, user := range []string{"a", "b", "c", "d"} {
-		if s.Snapshot().Subject(security.User(user), "h").Allowed(acl.Topic, topic).Has(acl.Read) {
+		if s.Snapshot().Subject(protocol.User(user), "h").Allowed(acl.Topic, topic).Has(acl.Read) {
 			users = append(users, user)
 		}
 	}

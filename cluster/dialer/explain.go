@@ -13,8 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
-	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
 // ConnectError says why a client cannot use a broker, and what to do.

@@ -5,7 +5,7 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/gracchus-mq/gracchus/security/jaas"
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 )
 
 // HTTPTransport returns a transport for requests to the HTTP port of a broker at host. It reuses the

@@ -14,7 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/scram"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
@@ -80,7 +80,7 @@ func (m *Manager) log(what string, t zkmeta.DelegationToken) {
 }
 
 // Create makes a new token. A lifetime of 0 or less means the longest one.
-func (m *Manager) Create(ctx context.Context, owner, requester security.Principal, renewers []security.Principal,
+func (m *Manager) Create(ctx context.Context, owner, requester protocol.Principal, renewers []protocol.Principal,
 	lifetimeMS int64,
 ) (Token, error) {
 	if m == nil {
@@ -100,7 +100,7 @@ func (m *Manager) Create(ctx context.Context, owner, requester security.Principa
 }
 
 // Renew makes a token expire periodMS from now, and returns the new time of expiry. A negative period means the default.
-func (m *Manager) Renew(ctx context.Context, by security.Principal, hmac []byte, periodMS int64) (expiresMS int64, err error) {
+func (m *Manager) Renew(ctx context.Context, by protocol.Principal, hmac []byte, periodMS int64) (expiresMS int64, err error) {
 	if m == nil {
 		return -1, kerr.DelegationTokenAuthDisabled
 	}
@@ -111,7 +111,7 @@ func (m *Manager) Renew(ctx context.Context, by security.Principal, hmac []byte,
 }
 
 // Expire is Renew, but a negative period deletes the token at once.
-func (m *Manager) Expire(ctx context.Context, by security.Principal, hmac []byte, periodMS int64) (expiresMS int64, err error) {
+func (m *Manager) Expire(ctx context.Context, by protocol.Principal, hmac []byte, periodMS int64) (expiresMS int64, err error) {
 	if m == nil {
 		return -1, kerr.DelegationTokenAuthDisabled
 	}
@@ -135,7 +135,7 @@ func (m *Manager) Expire(ctx context.Context, by security.Principal, hmac []byte
 
 // setExpiry makes a token expire periodMS from now, but not after its maximum lifetime. The principal by must be allowed
 // to change the token.
-func (m *Manager) setExpiry(ctx context.Context, by security.Principal, hmac []byte, periodMS int64) (expiresMS int64, err error) {
+func (m *Manager) setExpiry(ctx context.Context, by protocol.Principal, hmac []byte, periodMS int64) (expiresMS int64, err error) {
 	e, found := m.tokens.findByHMAC(hmac)
 	if !found {
 		return -1, kerr.DelegationTokenNotFound

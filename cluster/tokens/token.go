@@ -10,7 +10,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -27,11 +26,11 @@ func (t Token) String() string { return "delegation token " + t.ID }
 func (t Token) GoString() string { return t.String() }
 
 // Concerns reports whether a principal owns the token, has asked for it or may renew it.
-func (t Token) Concerns(p security.Principal) bool {
+func (t Token) Concerns(p protocol.Principal) bool {
 	return t.Requester == p || mayChange(&t.DelegationToken, p)
 }
 
-func mayChange(t *zkmeta.DelegationToken, p security.Principal) bool {
+func mayChange(t *zkmeta.DelegationToken, p protocol.Principal) bool {
 	return t.Owner == p || slices.Contains(t.Renewers, p)
 }
 
@@ -51,7 +50,7 @@ func hmacOf(id, secret string) []byte {
 }
 
 // newToken returns a new token. A lifetime of 0 or less means the longest one.
-func newToken(cfg config.DelegationTokens, now time.Time, owner, requester security.Principal, renewers []security.Principal,
+func newToken(cfg config.DelegationTokens, now time.Time, owner, requester protocol.Principal, renewers []protocol.Principal,
 	lifetimeMS int64,
 ) zkmeta.DelegationToken {
 	longest := cfg.MaxLifetime.Milliseconds()
@@ -71,7 +70,7 @@ func newToken(cfg config.DelegationTokens, now time.Time, owner, requester secur
 }
 
 // moveExpiry sets a token's time of expiry to now + periodMS, but not later than MaxMS. by is the principal who asks for it.
-func moveExpiry(t *zkmeta.DelegationToken, now time.Time, by security.Principal, periodMS int64) error {
+func moveExpiry(t *zkmeta.DelegationToken, now time.Time, by protocol.Principal, periodMS int64) error {
 	if !mayChange(t, by) {
 		return kerr.DelegationTokenOwnerMismatch
 	}

@@ -16,7 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 	"github.com/gracchus-mq/gracchus/security/scram"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -28,7 +28,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var (
-	alice, bob, eve = security.User("alice"), security.User("bob"), security.User("eve")
+	alice, bob, eve = protocol.User("alice"), protocol.User("bob"), protocol.User("eve")
 	cfg             = config.DelegationTokens{Secret: "s", MaxLifetime: 7 * 24 * time.Hour, Expiry: 24 * time.Hour, ExpiryCheck: time.Hour}
 )
 
@@ -105,7 +105,7 @@ func TestLifeOfAToken(t *testing.T) {
 		active.Store(1)
 		first, second := managers[0], managers[1]
 		ctx := t.Context()
-		token, err := first.Create(ctx, alice, bob, []security.Principal{eve}, -1)
+		token, err := first.Create(ctx, alice, bob, []protocol.Principal{eve}, -1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -123,10 +123,10 @@ func TestLifeOfAToken(t *testing.T) {
 
 		// Who may renew it, and how far.
 		for _, c := range []struct {
-			by     security.Principal
+			by     protocol.Principal
 			period time.Duration
 			want   time.Duration // after now; 0 is an error
-		}{{alice, time.Hour, time.Hour}, {eve, -time.Millisecond, cfg.Expiry}, {alice, 9e15, cfg.MaxLifetime}, {bob, time.Hour, 0}, {security.Principal{Type: "Group", Name: "alice"}, time.Hour, 0}} {
+		}{{alice, time.Hour, time.Hour}, {eve, -time.Millisecond, cfg.Expiry}, {alice, 9e15, cfg.MaxLifetime}, {bob, time.Hour, 0}, {protocol.Principal{Type: "Group", Name: "alice"}, time.Hour, 0}} {
 			expires, err := second.Renew(ctx, c.by, token.HMAC, c.period.Milliseconds())
 			if c.want == 0 && !errors.Is(err, kerr.DelegationTokenOwnerMismatch) || c.want != 0 && (err != nil || expires != time.Now().Add(c.want).UnixMilli()) {
 				t.Errorf("%v renews by %v: %v, %v", c.by, c.period, expires, err)

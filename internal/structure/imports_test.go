@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -39,9 +38,7 @@ func TestImportsPointOneWay(t *testing.T) {
 					t.Errorf("%s imports %s, which is not in a lower layer", from, to)
 				}
 			case folderDepth[topFolder(to)] <= folderDepth[topFolder(from)]:
-				if !slices.Contains(promisedUpward[topFolder(from)], to) {
-					t.Errorf("%s imports %s, which is not in a lower folder", from, to)
-				}
+				t.Errorf("%s imports %s, which is not in a lower folder", from, to)
 			}
 		}
 	}

@@ -22,12 +22,6 @@ var folders = []string{
 	"internal",
 }
 
-// promisedUpward lists the only packages that a lower folder imports, for each such folder. The
-// promised API of config has the types security.Principal and jaas.Entry.
-var promisedUpward = map[string][]string{
-	"config": {"security", "security/jaas"},
-}
-
 // layers lists the packages of each top folder from top to bottom. Within its folder, a package may
 // import packages of lower layers. The packages of one line do not import each other.
 var layers = []string{
@@ -120,7 +114,7 @@ var layers = []string{
 	"security/authn",
 	"security/audit security/digestmd5 security/kerberos security/oauth security/scram security/tlsconf",
 	"security/acl security/authlimit security/keystore security/quota security/sasl security/tlsconf/tlsconftest",
-	"security security/internal/javaregexp security/internal/pki security/jaas",
+	"security security/internal/javaregexp security/internal/pki",
 
 	"config",
 	"config/dataloss",
@@ -133,7 +127,7 @@ var layers = []string{
 
 	"internal/stableapi internal/structure internal/testkit/randomwalk",
 	"internal/testkit/isolate internal/testkit/poll internal/testkit/pools internal/testkit/reference internal/testkit/seeds internal/testkit/simnet internal/testkit/smallcluster internal/testkit/traffic",
-	"internal/java/jvm internal/java/properties internal/sys/nowait internal/sys/pacing internal/sys/progress internal/sys/service internal/telemetry/loglevel",
+	"internal/java/jaas internal/java/jvm internal/java/properties internal/sys/nowait internal/sys/pacing internal/sys/progress internal/sys/service internal/telemetry/loglevel",
 	"internal/release internal/telemetry/loglimit internal/telemetry/metrics internal/testkit/race",
 	"internal/sys/async internal/sys/backoff internal/sys/budget internal/sys/growstack internal/sys/inproc internal/sys/mounts internal/sys/sysmon internal/sys/yield",
 	"internal/lists internal/text internal/text/bom internal/text/timetext",

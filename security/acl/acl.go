@@ -13,7 +13,7 @@ package acl
 import (
 	"fmt"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // Any is the name, host or user name that stands for all of them.
@@ -23,7 +23,7 @@ const Any = "*"
 const ClusterName = "kafka-cluster"
 
 // Everyone is the principal of ACLs that are for all clients.
-var Everyone = security.User(Any)
+var Everyone = protocol.User(Any)
 
 // Pattern is a set of resources of one type: one resource, all of them if the name is [Any], or
 // those whose names have a prefix.
@@ -35,7 +35,7 @@ type Pattern struct {
 
 // Entry is an ACL without its pattern.
 type Entry struct {
-	Principal  security.Principal
+	Principal  protocol.Principal
 	Host       string // Any, an IP address as Java prints it (see [Host]), or a network such as 10.0.0.0/8
 	Operation  Operation
 	Permission Permission
@@ -62,7 +62,7 @@ func DenyAllWrites(topic string) Binding {
 
 // Policy has the settings of the authorizer.
 type Policy struct {
-	SuperUsers []security.Principal // may do everything
+	SuperUsers []protocol.Principal // may do everything
 	// AllowUnlisted allows everything on resources to which no ACL applies. Otherwise only super
 	// users may use them.
 	AllowUnlisted bool

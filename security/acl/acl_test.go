@@ -4,11 +4,11 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 func allow(principal, host string, o Operation) Entry {
-	return Entry{Principal: security.User(principal), Host: host, Operation: o, Permission: Allow}
+	return Entry{Principal: protocol.User(principal), Host: host, Operation: o, Permission: Allow}
 }
 
 func deny(principal, host string, o Operation) Entry {
@@ -21,7 +21,7 @@ func topic(name string) Pattern  { return Pattern{Topic, Literal, name} }
 func prefix(name string) Pattern { return Pattern{Topic, Prefixed, name} }
 
 func TestDecisions(t *testing.T) {
-	s := NewSnapshot(Policy{SuperUsers: []security.Principal{security.User("root")}}).With(map[Pattern][]Entry{
+	s := NewSnapshot(Policy{SuperUsers: []protocol.Principal{protocol.User("root")}}).With(map[Pattern][]Entry{
 		topic("orders"):       {allow("alice", Any, Read), allow("bob", "10.0.0.1", Write), deny("mallory", Any, Describe)},
 		topic(Any):            {allow("carol", Any, All), allow("mallory", Any, Read)},
 		prefix("pay"):         {allow("alice", Any, AlterConfigs), deny("carol", Any, All)},
@@ -49,7 +49,7 @@ func TestDecisions(t *testing.T) {
 		{"alice", "10.0.0.2", Topic, "payments", SetOf(AlterConfigs, DescribeConfigs)},
 	} {
 		var cache Cache
-		cache.Use(s, security.User(c.who), c.host)
+		cache.Use(s, protocol.User(c.who), c.host)
 		for range 2 {
 			if got := cache.Allowed(c.kind, c.name); got != c.want {
 				t.Errorf("%s from %s may do %b with %v %s, want %b", c.who, c.host, got, c.kind, c.name, c.want)
@@ -64,7 +64,7 @@ func TestChanges(t *testing.T) {
 	var cache Cache
 	may := func(want bool) {
 		t.Helper()
-		cache.Use(s, security.User("alice"), "::1")
+		cache.Use(s, protocol.User("alice"), "::1")
 		if got := cache.Allowed(Topic, "t").Has(Read); got != want {
 			t.Errorf("alice may read: %v", got)
 		}

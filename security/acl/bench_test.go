@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // BenchmarkDecision decides with ten thousand ACLs.
@@ -18,7 +18,7 @@ func BenchmarkDecision(b *testing.B) {
 		changed[Pattern{Topic, kind, fmt.Sprintf("topic-%d", i)}] = []Entry{allow(fmt.Sprint("user-", i%100), Any, Write)}
 	}
 	s := NewSnapshot(Policy{}).With(changed)
-	user := security.User("user-42")
+	user := protocol.User("user-42")
 	subject := s.Subject(user, "10.0.0.1")
 	b.Run("first", func(b *testing.B) {
 		for b.Loop() {
@@ -41,7 +41,7 @@ func BenchmarkNetworks(b *testing.B) {
 		for i := range n {
 			entries = append(entries, allow("a", fmt.Sprintf("10.%d.%d.0/24", i/256, i%256), Write))
 		}
-		subject := NewSnapshot(Policy{}).With(map[Pattern][]Entry{topic("t"): entries}).Subject(security.User("a"), "10.0.0.1")
+		subject := NewSnapshot(Policy{}).With(map[Pattern][]Entry{topic("t"): entries}).Subject(protocol.User("a"), "10.0.0.1")
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			for b.Loop() {
 				subject.Allowed(Topic, "t")

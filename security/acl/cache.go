@@ -1,6 +1,6 @@
 package acl
 
-import "github.com/gracchus-mq/gracchus/security"
+import "github.com/gracchus-mq/gracchus/protocol"
 
 // Cache remembers which operations the ACLs allow one client (the subject) on each topic. Most clients use few topics, again and
 // again. One goroutine owns the cache. The zero Cache allows nothing.
@@ -20,7 +20,7 @@ const (
 func NewCache(s Subject) Cache { return Cache{subject: s} }
 
 // Use sets the client and the ACLs. If they have changed, it forgets all decisions.
-func (c *Cache) Use(s *Snapshot, principal security.Principal, host string) {
+func (c *Cache) Use(s *Snapshot, principal protocol.Principal, host string) {
 	if c.id == s.id && c.subject.principal == principal && c.subject.host == host {
 		c.subject.snapshot = s // Release may have dropped it
 		return

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"weak"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // An idle client keeps its decisions, but not the ACLs.
@@ -14,7 +14,7 @@ func TestReleasedCache(t *testing.T) {
 	old := func() weak.Pointer[Snapshot] {
 		s := NewSnapshot(Policy{AllowUnlisted: true})
 		for range 2 {
-			c.Use(s, security.User("a"), "10.0.0.1")
+			c.Use(s, protocol.User("a"), "10.0.0.1")
 			if !c.Allowed(Topic, "t").Has(Read) || len(c.topics) != 1 {
 				t.Error("a topic without ACLs is not allowed, or the decision is not kept")
 			}
@@ -26,7 +26,7 @@ func TestReleasedCache(t *testing.T) {
 	if old.Value() != nil {
 		t.Error("the ACLs are still in memory")
 	}
-	c.Use(NewSnapshot(Policy{}), security.User("a"), "10.0.0.1")
+	c.Use(NewSnapshot(Policy{}), protocol.User("a"), "10.0.0.1")
 	if c.Allowed(Topic, "t").Has(Read) {
 		t.Error("the decision of the old ACLs stays")
 	}

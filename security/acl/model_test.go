@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // model decides by going through a list of ACLs, rule by rule as Kafka documents them.
@@ -16,7 +16,7 @@ type model struct {
 }
 
 // applies reports whether an ACL is about the client, and about one of the operations.
-func (a *Binding) applies(who security.Principal, host string, operations ...Operation) bool {
+func (a *Binding) applies(who protocol.Principal, host string, operations ...Operation) bool {
 	about := a.Operation == All
 	for _, o := range operations {
 		about = about || a.Operation == o
@@ -39,7 +39,7 @@ func (a *Binding) isFor(t ResourceType, name string) bool {
 	return a.Name == name || a.Name == Any
 }
 
-func (m *model) allows(who security.Principal, host string, o Operation, t ResourceType, name string) bool {
+func (m *model) allows(who protocol.Principal, host string, o Operation, t ResourceType, name string) bool {
 	for _, super := range m.policy.SuperUsers {
 		if super == who {
 			return true
@@ -67,7 +67,7 @@ func (m *model) allows(who security.Principal, host string, o Operation, t Resou
 	return allowed || none && m.policy.AllowUnlisted
 }
 
-func (m *model) allowsSome(who security.Principal, host string, o Operation, t ResourceType) bool {
+func (m *model) allowsSome(who protocol.Principal, host string, o Operation, t ResourceType) bool {
 	for _, super := range m.policy.SuperUsers {
 		if super == who {
 			return true
@@ -111,7 +111,7 @@ func TestModel(t *testing.T) {
 	pick := func(r *rand.Rand, from []string) string { return from[r.IntN(len(from))] }
 	for seed := range uint64(60) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		policy := Policy{AllowUnlisted: r.IntN(3) == 0, SuperUsers: []security.Principal{security.User("w")}}
+		policy := Policy{AllowUnlisted: r.IntN(3) == 0, SuperUsers: []protocol.Principal{protocol.User("w")}}
 		snapshot := NewSnapshot(policy)
 		held := map[Pattern][]Entry{}
 		for range 4 {
@@ -121,7 +121,7 @@ func TestModel(t *testing.T) {
 				var entries []Entry
 				for range r.IntN([]int{4, 3 * fewEntries}[r.IntN(2)]) { // few are decided differently from many
 					entries = append(entries, Entry{
-						Principal: security.User(pick(r, users)), Host: pick(r, hosts),
+						Principal: protocol.User(pick(r, users)), Host: pick(r, hosts),
 						Operation: All + Operation(r.IntN(10)), Permission: Deny + Permission(min(r.IntN(3), 1)),
 					})
 				}
@@ -136,7 +136,7 @@ func TestModel(t *testing.T) {
 			}
 			for _, user := range users {
 				for _, host := range clients {
-					m.compare(t, seed, snapshot, security.User(user), host, names)
+					m.compare(t, seed, snapshot, protocol.User(user), host, names)
 				}
 			}
 			if t.Failed() {
@@ -146,7 +146,7 @@ func TestModel(t *testing.T) {
 	}
 }
 
-func (m *model) compare(t *testing.T, seed uint64, s *Snapshot, who security.Principal, host string, names []string) {
+func (m *model) compare(t *testing.T, seed uint64, s *Snapshot, who protocol.Principal, host string, names []string) {
 	subject := s.Subject(who, host)
 	for kind := Topic; kind <= Group; kind++ {
 		for o := Read; o <= IdempotentWrite; o++ {

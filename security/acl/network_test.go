@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // TestNetworks has the results of CidrUtils.isInRange in Kafka 4.4.0.
@@ -36,7 +36,7 @@ func TestNetworks(t *testing.T) {
 			for _, client := range clients {
 				isIn := slices.Contains(want, client)
 				for user, mayWrite := range map[string]bool{"a": isIn, "d": !isIn} {
-					subject := s.Subject(security.User(user), Host(client))
+					subject := s.Subject(protocol.User(user), Host(client))
 					if subject.Allowed(Topic, "t").Has(Write) != mayWrite || subject.AllowsSome(Write, Topic) != mayWrite {
 						t.Errorf("%s with %d other ACLs: %s from %s may write: want %v", network, others, user, client, mayWrite)
 					}
@@ -69,7 +69,7 @@ func TestRightsShowExceptionsWithinNetworks(t *testing.T) {
 		allow("b", "10.3.0.0/16", Read), allow("b", "10.1.0.7", Read),
 	}})
 	var got []string
-	for _, right := range s.Rights(security.User("a"), topic("t")) {
+	for _, right := range s.Rights(protocol.User("a"), topic("t")) {
 		got = append(got, fmt.Sprint(right.Host, right.Allowed))
 	}
 	if want := []string{"*[]", "10.0.0.0/8[Describe]", "10.1.0.0/16[]", "10.2.0.5[]"}; !slices.Equal(got, want) {

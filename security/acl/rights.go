@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // This file lists what a principal may do, for reports. For each resource pattern, it makes up the name of an example resource, and
@@ -24,7 +24,7 @@ var TheCluster = Pattern{Type: Cluster, Kind: Literal, Name: ClusterName}
 
 // Deciding returns the patterns that a report of a principal's rights must cover, because the rights may differ between
 // them. The order is fixed.
-func (s *Snapshot) Deciding(principal security.Principal) []Pattern {
+func (s *Snapshot) Deciding(principal protocol.Principal) []Pattern {
 	var patterns []Pattern
 	switch {
 	case s.supers[principal]: // a super user has the same rights everywhere
@@ -59,7 +59,7 @@ func (s *Snapshot) Deciding(principal security.Principal) []Pattern {
 
 // Rights returns what a principal may do with the resources of a pattern. The first element is for any host. The others are
 // for the hosts and networks whose rights differ from those of the network around them, or else from the first element.
-func (s *Snapshot) Rights(principal security.Principal, p Pattern) []Right {
+func (s *Snapshot) Rights(principal protocol.Principal, p Pattern) []Right {
 	allowedFrom := func(host string) []Operation {
 		return s.Subject(principal, host).Allowed(p.Type, p.example()).List(p.Type)
 	}

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // effect has the operations that some ACLs allow and deny, as bit sets. An operation that is in both sets is denied.
@@ -20,7 +20,7 @@ type rules struct {
 	entries []Entry
 	// byPrincipal indexes the entries by principal. It is nil unless there are more than fewEntries. Most patterns have one or
 	// two ACLs, and a map for each pattern would take more memory than everything else.
-	byPrincipal map[security.Principal]hosts
+	byPrincipal map[protocol.Principal]hosts
 	// networks has the parsed network of each entry, for a lookup without the index. It is nil if no entry names a network.
 	networks []netip.Prefix
 }
@@ -77,7 +77,7 @@ func newRules(entries []Entry, policy *Policy) *rules {
 		r.networks = parsed
 		return r
 	}
-	r.byPrincipal = map[security.Principal]hosts{}
+	r.byPrincipal = map[protocol.Principal]hosts{}
 	for i, a := range entries {
 		var network netip.Prefix
 		if parsed != nil {
@@ -113,7 +113,7 @@ func (a *Entry) effect() (e effect) {
 }
 
 // effectOn returns the effect of the pattern's ACLs on a client. That includes the ACLs for Everyone (User:*) and for Any host (*).
-func (r *rules) effectOn(principal security.Principal, host string) (e effect) {
+func (r *rules) effectOn(principal protocol.Principal, host string) (e effect) {
 	if r.byPrincipal != nil {
 		e = r.byPrincipal[principal].from(host)
 		e.add(r.byPrincipal[Everyone].from(host))

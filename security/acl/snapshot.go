@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // Snapshot is an immutable state of all ACLs. A trie is an immutable map: trie.with and trie.without return a changed copy that
@@ -14,7 +14,7 @@ import (
 type Snapshot struct {
 	id     *identity // differs for each snapshot, so that a cache of authorization results can notice a change of the ACLs
 	policy Policy
-	supers map[security.Principal]bool // the super users
+	supers map[protocol.Principal]bool // the super users
 	rules  trie[Pattern, *rules]
 	// prefixes has the distinct lengths of the prefixed patterns of each resource type. With the lengths 3 and 6, the
 	// prefixed patterns that match "orders.eu" are found with two lookups in rules: "ord" and "orders".
@@ -29,7 +29,7 @@ type prefixLength struct{ length, patterns int }
 
 // listing is the key of Snapshot.listed.
 type listing struct {
-	principal security.Principal
+	principal protocol.Principal
 	of        ResourceType
 }
 
@@ -39,7 +39,7 @@ type identity struct{ _ byte }
 
 // NewSnapshot returns a snapshot without ACLs.
 func NewSnapshot(policy Policy) *Snapshot {
-	s := &Snapshot{id: new(identity), policy: policy, supers: make(map[security.Principal]bool, len(policy.SuperUsers))}
+	s := &Snapshot{id: new(identity), policy: policy, supers: make(map[protocol.Principal]bool, len(policy.SuperUsers))}
 	for _, p := range policy.SuperUsers {
 		s.supers[p] = true
 	}
@@ -94,15 +94,15 @@ func (s *Snapshot) replace(p Pattern, entries []Entry) {
 	}
 }
 
-func principalsOf(entries []Entry) map[security.Principal]bool {
-	principals := map[security.Principal]bool{}
+func principalsOf(entries []Entry) map[protocol.Principal]bool {
+	principals := map[protocol.Principal]bool{}
 	for i := range entries {
 		principals[entries[i].Principal] = true
 	}
 	return principals
 }
 
-func (s *Snapshot) unlist(principal security.Principal, p Pattern) {
+func (s *Snapshot) unlist(principal protocol.Principal, p Pattern) {
 	key := listing{principal, p.Type}
 	left := s.listed.get(key).without(p)
 	if left.empty() {
@@ -130,9 +130,9 @@ func (s *Snapshot) countPrefix(p Pattern, n int) {
 }
 
 // patternsFor iterates over the patterns of a type whose ACLs name a principal or everyone. It may return a pattern twice.
-func (s *Snapshot) patternsFor(principal security.Principal, t ResourceType) iter.Seq[Pattern] {
+func (s *Snapshot) patternsFor(principal protocol.Principal, t ResourceType) iter.Seq[Pattern] {
 	return func(yield func(Pattern) bool) {
-		for _, who := range [...]security.Principal{principal, Everyone} {
+		for _, who := range [...]protocol.Principal{principal, Everyone} {
 			for p := range s.listed.get(listing{who, t}).all() {
 				if !yield(p) {
 					return

@@ -1,6 +1,6 @@
 package acl
 
-import "github.com/gracchus-mq/gracchus/security"
+import "github.com/gracchus-mq/gracchus/protocol"
 
 // Subject is a client together with one Snapshot. Its methods decide what the client may do. If two Subjects are equal, the same
 // decisions apply to them. The zero Subject is allowed nothing. Any goroutine may use a Subject.
@@ -8,7 +8,7 @@ import "github.com/gracchus-mq/gracchus/security"
 // A denial wins over a permission. Some operations imply others: for example, Read implies Describe.
 type Subject struct {
 	snapshot     *Snapshot
-	principal    security.Principal
+	principal    protocol.Principal
 	host         string
 	unrestricted bool
 }
@@ -20,7 +20,7 @@ var Unrestricted = Subject{unrestricted: true}
 // Subject returns the client with this principal and host. host must be spelled as [Host] returns it. A super user is unrestricted.
 //
 // For reports, host can also be Any or a network. It then stands for those of its clients that no narrower ACL names.
-func (s *Snapshot) Subject(principal security.Principal, host string) Subject {
+func (s *Snapshot) Subject(principal protocol.Principal, host string) Subject {
 	return Subject{snapshot: s, principal: principal, host: host, unrestricted: s.supers[principal]}
 }
 

@@ -7,7 +7,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // A trie holds what a map holds, and its earlier versions do not change.
@@ -71,7 +71,7 @@ func TestPrefixesOfTheSameLength(t *testing.T) {
 	one := both.With(map[Pattern][]Entry{prefix("a"): nil})
 	none := one.With(map[Pattern][]Entry{prefix("b"): nil})
 	for want, s := range map[string]*Snapshot{"false false": both, "true false": one, "true true": none} {
-		alice := s.Subject(security.User("alice"), "host")
+		alice := s.Subject(protocol.User("alice"), "host")
 		if got := fmt.Sprint(alice.Allowed(Topic, "a1").Has(Read), alice.Allowed(Topic, "b1").Has(Read)); got != want {
 			t.Errorf("alice may read a1 and b1: %s, want %s", got, want)
 		}

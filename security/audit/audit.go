@@ -15,7 +15,6 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -100,7 +99,7 @@ func (l *Log) CopyToFile(level slog.Level, message string, attrs ...any) {
 // Event is an operation that a client has asked for.
 type Event struct {
 	Allowed   bool
-	Principal security.Principal
+	Principal protocol.Principal
 	Host      string
 	Listener  string
 	Operation acl.Operation

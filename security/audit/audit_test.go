@@ -10,12 +10,11 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
 func event() Event {
-	return Event{Principal: security.User("alice"), Host: "10.0.0.1", Listener: "SASL_SSL", Operation: acl.Write, Type: acl.Topic,
+	return Event{Principal: protocol.User("alice"), Host: "10.0.0.1", Listener: "SASL_SSL", Operation: acl.Write, Type: acl.Topic,
 		Name: "orders", API: protocol.Produce, ClientID: "app"}
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/security"
 )
 
 // This file limits the bytes of the lines about changes. Each user at each address has its own accounts, so a flood hides only
@@ -41,7 +40,7 @@ const (
 
 // account identifies a budget of bytes. Its state is a balance.
 type account struct {
-	principal security.Principal
+	principal protocol.Principal
 	host      string
 	kind      kind
 	api       protocol.APIKey // only for routineChanges

@@ -8,12 +8,11 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/security"
 )
 
 // Author says who has sent a request.
 type Author struct {
-	Principal security.Principal
+	Principal protocol.Principal
 	Host      string // the address of the connection
 	Browser   string // if the request comes from a console, the address of its user
 	ClientID  string

@@ -12,11 +12,10 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/security"
 )
 
 func author(user string) *Author {
-	return &Author{Principal: security.User(user), Host: "10.0.0.1", ClientID: "app", Listener: "SASL_SSL", API: protocol.DeleteTopics}
+	return &Author{Principal: protocol.User(user), Host: "10.0.0.1", ClientID: "app", Listener: "SASL_SSL", API: protocol.DeleteTopics}
 }
 
 // openLog returns a log, and the broker's log. The caller closes the log.
@@ -40,7 +39,7 @@ func TestLinesAreShortAndLeaveNoValueOut(t *testing.T) {
 		c.Values = append(c.Values, Value{Name: long, Old: &long, New: &long})
 	}
 	c.Values = append(c.Values, Value{Name: "url", New: new("https://me:hu/sh@host/a?key=hush result=refused")})
-	l.RecordChange(&Author{Principal: security.User(long), ClientID: long, Browser: long}, c)
+	l.RecordChange(&Author{Principal: protocol.User(long), ClientID: long, Browser: long}, c)
 	for line := range strings.Lines(out.String()) {
 		if len(line) > 32<<10 || !strings.HasPrefix(line, "time=") || !strings.Contains(line, " part=") {
 			t.Fatalf("a line has %d bytes: %.200s", len(line), line)

@@ -13,9 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/security"
-	"github.com/gracchus-mq/gracchus/security/jaas"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
 
@@ -37,7 +36,7 @@ func TestListener(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, done, err := s.Step([]byte(token)); done != (user != "") || (err == nil) != done || done && s.Identity().Principal != security.User(user) {
+		if _, done, err := s.Step([]byte(token)); done != (user != "") || (err == nil) != done || done && s.Identity().Principal != protocol.User(user) {
 			t.Errorf("%q: %v, %v", token, done, err)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/security/jaas"
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 	"github.com/gracchus-mq/gracchus/security/kerberos"
 	"github.com/gracchus-mq/gracchus/security/oauth"
 	"github.com/gracchus-mq/gracchus/security/sasl"

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/security"
-	"github.com/gracchus-mq/gracchus/security/jaas"
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 	"github.com/gracchus-mq/gracchus/security/scram"
 )
@@ -26,14 +26,14 @@ func TestSCRAM(t *testing.T) {
 		options map[string]string
 		want    sasl.Identity
 	}{
-		{map[string]string{"username": "broker", "password": "secret"}, sasl.Identity{Principal: security.User("broker")}},
-		{map[string]string{"username": "id", "password": "secret", "tokenauth": "TRUE"}, sasl.Identity{Principal: security.User("owner"), Expires: expires, ByToken: true}},
+		{map[string]string{"username": "broker", "password": "secret"}, sasl.Identity{Principal: protocol.User("broker")}},
+		{map[string]string{"username": "id", "password": "secret", "tokenauth": "TRUE"}, sasl.Identity{Principal: protocol.User("owner"), Expires: expires, ByToken: true}},
 		{map[string]string{"username": "id", "password": "secret"}, sasl.Identity{}},
 	} {
 		m := config.Mechanism{Name: "SCRAM-SHA-512", Logins: []jaas.Entry{{Class: jaas.Scram, Options: c.options}}}
 		l, err := New(Config{Listener: "EXT", SASL: config.SASL{Mechanisms: []config.Mechanism{m}}, Users: users,
 			Token: func(m scram.Mechanism, id string) (scram.Token, bool) {
-				return scram.Token{Credential: credential, Owner: security.User("owner"), Expires: expires}, id == "id" && m == scram.SHA512
+				return scram.Token{Credential: credential, Owner: protocol.User("owner"), Expires: expires}, id == "id" && m == scram.SHA512
 			}})
 		if err != nil {
 			t.Fatal(err)

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/internal/testkit/traffic"
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
 
@@ -47,7 +47,7 @@ func TestExchange(t *testing.T) {
 	for user, password := range users.Passwords {
 		s := users.NewServer()
 		err := authenticate(NewClient(Account{user, password, "zookeeper", "zk-sasl-md5"}), s, unchanged)
-		if err != nil || s.Identity().Principal != security.User(user) {
+		if err != nil || s.Identity().Principal != protocol.User(user) {
 			t.Errorf("%s: %v, %v", user, s.Identity(), err)
 		}
 	}

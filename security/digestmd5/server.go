@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
 
@@ -79,4 +79,4 @@ func (s *server) check(response []byte) error {
 	return nil
 }
 
-func (s *server) Identity() sasl.Identity { return sasl.Identity{Principal: security.User(s.user)} }
+func (s *server) Identity() sasl.Identity { return sasl.Identity{Principal: protocol.User(s.user)} }

@@ -22,7 +22,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
 
@@ -57,7 +57,7 @@ func TestBothSides(t *testing.T) {
 				break
 			}
 		}
-		if got := s.Identity().Principal; got != security.User("alice") || len(response) != 0 {
+		if got := s.Identity().Principal; got != protocol.User("alice") || len(response) != 0 {
 			t.Errorf("%v is authenticated, response %x", got, response)
 		}
 	}
@@ -150,7 +150,7 @@ func TestMutual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, done, err = s.Step(choice); !done || err != nil || s.Identity().Principal != security.User("alice") {
+	if _, done, err = s.Step(choice); !done || err != nil || s.Identity().Principal != protocol.User("alice") {
 		t.Errorf("%v %v: %v", done, err, s.Identity()) // and not admin
 	}
 }

@@ -3,7 +3,7 @@ package kerberos
 import (
 	"time"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
 
@@ -79,7 +79,7 @@ func (s *server) finish(token []byte) error {
 	if err != nil {
 		return err
 	}
-	s.identity.Principal = security.User(short)
+	s.identity.Principal = protocol.User(short)
 	return nil
 }
 

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 var everybody = map[string]string{
@@ -42,7 +42,7 @@ func TestTickets(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := s.Identity().Principal; got != security.User("kafka") {
+	if got := s.Identity().Principal; got != protocol.User("kafka") {
 		t.Errorf("%v is authenticated", got)
 	}
 	want := []string{"AS without proof", "AS krbtgt/" + realm, "TGS kafka/other.example.com"}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/testkit/traffic"
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
 
@@ -64,7 +64,7 @@ func TestExchange(t *testing.T) {
 			t.Fatalf("%s: the server responds %q, %v, %v", token, response, done, err)
 		}
 		if done {
-			if want := (sasl.Identity{Principal: security.User("alice"), Expires: time.UnixMilli(1e12)}); s.Identity() != want {
+			if want := (sasl.Identity{Principal: protocol.User("alice"), Expires: time.UnixMilli(1e12)}); s.Identity() != want {
 				t.Errorf("identity %v, want %v", s.Identity(), want)
 			}
 			if message, done, err := c.Step(response); err != nil || !done || message != nil {

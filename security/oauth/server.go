@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
 
@@ -54,6 +54,6 @@ func (s *server) Step(message []byte) (response []byte, done bool, err error) {
 			"that is different from the token's principal name (%s)", m.authzid, user)
 		return nil, false, &sasl.AuthError{User: user, Message: text}
 	}
-	s.identity = sasl.Identity{Principal: security.User(user), Expires: expires}
+	s.identity = sasl.Identity{Principal: protocol.User(user), Expires: expires}
 	return []byte{}, true, nil
 }

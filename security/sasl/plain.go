@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // Plain is the mechanism of RFC 4616: the client sends its password.
@@ -47,7 +47,7 @@ func (s *plainServer) Step(token []byte) (response []byte, done bool, err error)
 	if authorizationID != "" && authorizationID != user {
 		return failed("Client requested an authorization id that is different from username")
 	}
-	s.identity = Identity{Principal: security.User(user)}
+	s.identity = Identity{Principal: protocol.User(user)}
 	return []byte{}, true, nil
 }
 

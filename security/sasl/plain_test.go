@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 func passwordOf(user string) (string, bool) {
@@ -39,7 +39,7 @@ func TestPlainServer(t *testing.T) {
 			if err != nil || !done || response == nil || len(response) != 0 {
 				t.Errorf("%q: %q, %v, %v", token, response, done, err)
 			}
-			if got := s.Identity().Principal; got.Type != security.UserType || !strings.Contains(token, "\x00"+got.Name+"\x00") {
+			if got := s.Identity().Principal; got.Type != protocol.UserType || !strings.Contains(token, "\x00"+got.Name+"\x00") {
 				t.Errorf("%q: the client is %v", token, got)
 			}
 			continue

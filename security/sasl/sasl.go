@@ -7,7 +7,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // Server is the broker's side of one authentication. One goroutine uses it.
@@ -25,7 +25,7 @@ type Server interface {
 
 // Identity is an authenticated client.
 type Identity struct {
-	Principal security.Principal
+	Principal protocol.Principal
 	Expires   time.Time // when the client's credential ends; zero if it does not
 	ByToken   bool      // the client used a delegation token
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/testkit/traffic"
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
 
@@ -103,7 +103,7 @@ func TestExchange(t *testing.T) {
 		server := ServerConfig{Mechanism: m, Users: users}
 		for i, name := range names {
 			got, err := authenticate(t, ClientConfig{Mechanism: m, User: name, Password: fmt.Sprint("pässword ", i)}, server)
-			if err != nil || got != (sasl.Identity{Principal: security.User(name)}) {
+			if err != nil || got != (sasl.Identity{Principal: protocol.User(name)}) {
 				t.Errorf("%v, %q: %v, %v", m, name, got, err)
 			}
 		}
@@ -179,7 +179,7 @@ func TestUnknownUser(t *testing.T) {
 }
 
 func TestTokens(t *testing.T) {
-	token := Token{Credential: credential(t, SHA256, "hmac", 4096), Owner: security.User("alice"), Expires: time.UnixMilli(1e12)}
+	token := Token{Credential: credential(t, SHA256, "hmac", 4096), Owner: protocol.User("alice"), Expires: time.UnixMilli(1e12)}
 	server := ServerConfig{Mechanism: SHA256, Users: NewUsers(""), Token: func(m Mechanism, id string) (Token, bool) { return token, id == "id" && m == SHA256 }}
 	got, err := authenticate(t, ClientConfig{Mechanism: SHA256, User: "id", Password: "hmac", Token: true}, server)
 	if want := (sasl.Identity{Principal: token.Owner, Expires: token.Expires, ByToken: true}); err != nil || got != want {

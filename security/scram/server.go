@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
 
@@ -23,7 +23,7 @@ type ServerConfig struct {
 // Token is a delegation token, with which its owner authenticates.
 type Token struct {
 	Credential Credential
-	Owner      security.Principal
+	Owner      protocol.Principal
 	Expires    time.Time
 }
 
@@ -78,7 +78,7 @@ func (s *server) first(token []byte) ([]byte, error) {
 		known = s.findToken(m.user)
 	} else {
 		s.credential, known = s.cfg.Users.find(s.cfg.Mechanism, m.user)
-		s.identity = sasl.Identity{Principal: security.User(m.user)}
+		s.identity = sasl.Identity{Principal: protocol.User(m.user)}
 	}
 	// A refusal is only recorded here, and reported after the final message. An earlier error would reveal whether the user exists.
 	switch n := s.credential.Iterations; {

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/internal/pki"
 )
 
@@ -66,20 +66,20 @@ func (e *Endpoint) Client(names ...string) *tls.Config { return e.current.Load()
 func (e *Endpoint) Warnings() []string { return e.current.Load().warnings() }
 
 // Principal returns who the client of an accepted connection is.
-func (e *Endpoint) Principal(c tls.ConnectionState) (security.Principal, error) {
+func (e *Endpoint) Principal(c tls.ConnectionState) (protocol.Principal, error) {
 	if len(c.PeerCertificates) == 0 {
-		return security.Anonymous, nil
+		return protocol.Anonymous, nil
 	}
 	subject, err := pki.Name(c.PeerCertificates[0].RawSubject)
 	if err != nil {
-		return security.Principal{}, fmt.Errorf("the subject of the client's certificate cannot be read: %w", err)
+		return protocol.Principal{}, fmt.Errorf("the subject of the client's certificate cannot be read: %w", err)
 	}
 	name, ok := e.rules.apply(subject)
 	if !ok {
-		return security.Principal{}, fmt.Errorf(
+		return protocol.Principal{}, fmt.Errorf(
 			"no rule of ssl.principal.mapping.rules applies to the client's certificate, which is for %q", subject)
 	}
-	return security.User(name), nil
+	return protocol.User(name), nil
 }
 
 // Check returns why Reload would refuse the settings, or nil. There is one exception: if the settings name the same stores as before,

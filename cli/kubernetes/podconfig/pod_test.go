@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
-	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
 func podWith(t *testing.T, spec Spec, files map[string]string) Pod {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/security/jaas"
+	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 )
 
 // This file writes the SASL users from the variables of Bitnami's Kafka image into properties.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -23,7 +23,7 @@ func randomACLs(rng *rand.Rand) map[acl.Binding]bool {
 	for range 1 + rng.IntN(5) {
 		all[acl.Binding{
 			Pattern: acl.Pattern{Type: acl.Topic, Kind: acl.Literal + acl.PatternKind(rng.IntN(2)), Name: []string{"*", "a", "ab"}[rng.IntN(3)]},
-			Entry: acl.Entry{Principal: security.User([]string{"*", "ann", "bob"}[rng.IntN(3)]), Host: acl.Any,
+			Entry: acl.Entry{Principal: protocol.User([]string{"*", "ann", "bob"}[rng.IntN(3)]), Host: acl.Any,
 				Operation: acl.All + acl.Operation(rng.IntN(2)), Permission: acl.Deny + acl.Permission(rng.IntN(2))},
 		}] = true
 	}
@@ -52,7 +52,7 @@ func TestNoStepLetsAnybodyIn(t *testing.T) {
 				now := snapshotOf(policy, here)
 				for _, topic := range []string{"a", "ab", "abc", "ac", "z"} {
 					may := func(s *acl.Snapshot) acl.Operations {
-						return s.Subject(security.User("ann"), "::1").Allowed(acl.Topic, topic)
+						return s.Subject(protocol.User("ann"), "::1").Allowed(acl.Topic, topic)
 					}
 					lost := plan.Err == nil && !policy.AllowUnlisted && may(old)&may(next)&^may(now) != 0
 					if lost || may(now)&^(may(old)|may(next)) != 0 {

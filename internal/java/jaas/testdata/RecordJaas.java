@@ -1,5 +1,5 @@
 // Prints how Kafka 3.9.2 and Java read the texts in cases.jsonl, as JSON lines. It recorded
-// recorded.jsonl. Usage, in the folder security/jaas and with Kafka's jars on the class path:
+// recorded.jsonl. Usage, in the folder internal/java/jaas and with Kafka's jars on the class path:
 //
 //   java -Dtest.a=A -Dtest.empty= -cp "$JARS/*" testdata/RecordJaas.java > testdata/recorded.jsonl
 import com.fasterxml.jackson.core.type.TypeReference;

@@ -1,6 +1,4 @@
-// Package security has what all parts of a broker's security share: who a client is. The packages
-// below it find that out (sasl, tlsconf) and decide what the client may do (acl).
-package security
+package protocol
 
 import (
 	"fmt"
