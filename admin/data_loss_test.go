@@ -31,20 +31,3 @@ func TestDataLossWithASilentBroker(t *testing.T) {
 		t.Errorf("without any response: got %+v", got)
 	}
 }
-
-func TestChangeOfAMirrorsRulesCanDeleteCopies(t *testing.T) {
-	const note = "gracchus.note.mirror.old.rules"
-	allBrokers := Resource{Type: kmsg.ConfigResourceTypeBroker}
-	noted := ConfigValues{note: {Value: new("earlier"), Source: kmsg.ConfigSourceDynamicDefaultBrokerConfig}}
-	add := ConfigChange{Resource: allBrokers, Set: []Property{{note, "earlier"}}}
-	remove := ConfigChange{Resource: allBrokers, Remove: []string{note}}
-	if got := remove.Review(ConfigState{Values: noted}); !got.Dangerous {
-		t.Errorf("removing the note: got %+v", got)
-	}
-	if got := add.Review(ConfigState{Values: ConfigValues{}}); !got.Dangerous {
-		t.Errorf("adding the note: got %+v", got)
-	}
-	if got := add.Review(ConfigState{Values: noted}); got.Dangerous {
-		t.Errorf("repeating the note: got %+v", got)
-	}
-}

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gracchus-mq/gracchus/config/dataloss"
 )
 
@@ -14,9 +12,6 @@ import (
 func (c ConfigChange) lossesWith(present ConfigValues) map[string]string {
 	values := changedValues{ConfigChange: c, present: present}
 	losses := dataloss.Find(c.Resource.Type, values)
-	if c.Resource.Type == kmsg.ConfigResourceTypeBroker {
-		values.addMirrorNotes(losses)
-	}
 	for name := range losses {
 		// A deleted setting falls back to the broker's default. That can be unknown although the broker was read: a topic does not
 		// show log.retention.hours. The loss is then not certain.
@@ -26,23 +21,6 @@ func (c ConfigChange) lossesWith(present ConfigValues) map[string]string {
 		}
 	}
 	return losses
-}
-
-// addMirrorNotes adds the changes of notes (package mirror) that can delete records.
-func (c changedValues) addMirrorNotes(losses map[string]string) {
-	add := func(name string, isRemoved bool) {
-		effect := dataloss.OfMirrorNote(name, isRemoved)
-		mayDiffer := c.Before(name) != c.After(name) || c.After(name) == dataloss.Unknown
-		if effect != "" && c.Changes(name) && mayDiffer {
-			losses[name] = effect
-		}
-	}
-	for _, p := range c.Set {
-		add(p.Name, false)
-	}
-	for _, name := range c.Remove {
-		add(name, true)
-	}
 }
 
 // changedValues gives the values of a resource before and after a change, in lower case.

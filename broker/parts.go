@@ -178,7 +178,6 @@ func (p *parts) phases() []lifecycle.Phase {
 		{Name: "embedded ZooKeeper", Start: p.startZooKeeper, Stop: lifecycle.MethodOf(&p.zkConnection, (*zookeeper.Connection).StopEmbedded)},
 		{Name: "ZooKeeper session", Start: p.startSession, Stop: lifecycle.MethodOf(&p.zkConnection, (*zookeeper.Connection).StopSession)},
 		{Name: "identity", Start: p.identify},
-		{Name: "mirrors of earlier releases", Start: p.upgradeMirrors},
 		{Name: "configuration changes", Start: p.startConfigs, Stop: lifecycle.StopOf(&p.configs)},
 		{Name: "certificates", Start: p.loadCertificates},
 		{Name: "finalized features", Start: p.startFeatures, Stop: lifecycle.StopOf(&p.features)},

@@ -44,9 +44,8 @@ func newMirrors(p *parts) *mirror.Manager {
 	return m
 }
 
-// upgradeMirrors marks the mirrors that an earlier release has stored, so that they keep behaving as they did.
-func (p *parts) upgradeMirrors(ctx context.Context) error {
-	return mirror.UpgradeRules(ctx, p.zk, p.store.Directories, p.levels.Logger(mirrorLogger))
+func (p *parts) migrateMirrors(ctx context.Context) error {
+	return mirror.Migrate(ctx, p.zk, p.store.Directories, p.levels.Logger(mirrorLogger))
 }
 
 func (p *parts) startMirrors(context.Context) error {

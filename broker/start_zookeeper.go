@@ -79,6 +79,7 @@ func (p *parts) startConfigs(ctx context.Context) (err error) {
 		ClusterID:       p.clusterID,
 		Settings:        p.settings,
 		Store:           p.store,
+		Migrate:         p.migrateMirrors,
 		ChangeListeners: p.listeners.Change,
 		Holds:           p.review.IsOnHold,
 		LostRelay:       p.review.LostRelay,

@@ -143,7 +143,6 @@ func (p mirrorPair) checkStored() {
 			p.t.Errorf("the topic %s is not in the state of its name: %+v, %v", topic, settings, err)
 		}
 	}
-	p.await(p.standby, "mirror describe", "keeps the rules of an earlier release")
 	p.expectRefusal(p.standby, "following", "follows")
 	p.expectRefusal(p.standby, "discarding", "is discarding")
 }

@@ -32,10 +32,12 @@ var mirrorProperties = []property{
 // mirrorNotes describes the settings gracchus.note.mirror.<mirror>.<key>, by their keys. Such a note records a fact about a mirror,
 // beside its definition.
 var mirrorNotes = []property{
-	{name: mirrorconfig.RulesNote, kind: kindString, own: true,
-		doc: "With earlier, " + mirrorconfig.EarlierRulesText + ". An upgrade sets it for the mirrors that had these rules."},
 	{name: mirrorconfig.ACLsNote, kind: kindString, own: true,
 		doc: "With paused, a switch has turned the copy of ACLs off, and gracchus mirror follow turns it on again."},
+	{name: "retention.ms", kind: kindString, own: true,
+		doc: "The topics of the mirror get this retention for the time after the switch, if the source's is shorter. Only a migration sets it."},
+	{name: "retention.bytes", kind: kindString, own: true,
+		doc: "The topics of the mirror get this limit for the time after the switch, if the source's is lower. Only a migration sets it."},
 }
 
 // mirrorProperty returns the description of a setting of the cluster's mirrors, or nil.

@@ -142,7 +142,7 @@ func (s *aclSync) checkWanted(ctx context.Context) error {
 	if copyingMirror != s.client.Mirror {
 		return errors.New("the mirror does not copy them any more")
 	}
-	// The switch command of an earlier release does not turn the copying of ACLs off, so check the topics as well.
+	// A client can promote a topic without turning the copying of ACLs off, so check the topics as well.
 	return s.cfg.Topics.Mirrors.CheckNotSwitched(ctx, mirrors, s.client.ClusterID)
 }
 

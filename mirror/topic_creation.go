@@ -76,8 +76,8 @@ func (s *topicSync) createRequests(
 // prepareCreation makes the cluster ready for copied batches. It returns the mirror's current topic pattern from ZooKeeper.
 func (s *topicSync) prepareCreation(ctx context.Context, mirror string) (mirrorconfig.Pattern, error) {
 	var noTopics mirrorconfig.Pattern
-	if s.cfg.Features().Levels[feature.Mirror] < 1 {
-		return noTopics, fmt.Errorf("a broker lacks the feature %s; replace or upgrade it", feature.Mirror)
+	if s.cfg.Features().Levels[feature.Mirror] < feature.MirrorLevel {
+		return noTopics, fmt.Errorf("a broker lacks the feature %s; replace it", feature.Mirror)
 	}
 	settings, err := s.cfg.storedSettings(ctx)
 	if err != nil {
@@ -94,8 +94,8 @@ func (s *topicSync) prepareCreation(ctx context.Context, mirror string) (mirrorc
 }
 
 // prepareCluster makes this cluster allocate producer ids from another range than the source. Copied batches keep the source's producer
-// ids, which must not collide with those of producers here. It also records in ZooKeeper that mirrors run with the rules of this
-// release. Otherwise a broker that starts with the disk of an older release could apply that release's rules to them (upgrade.go).
+// ids, which must not collide with those of producers here. It also marks the cluster, so that a broker with an outdated disk does
+// not migrate its mirrors (migration.go).
 func (s *topicSync) prepareCluster(ctx context.Context) error {
 	if err := s.cfg.ZooKeeper.Cluster.MarkNewMirrorRules(ctx); err != nil {
 		return err

@@ -61,7 +61,7 @@ func (s *topicSync) runRound(
 	s.settled.add(here, plan.Problems)
 
 	r.Problems = plan.Problems
-	r.AllNames = true // tells the commands that topics whose names begin with __ were compared too, which older releases did not do
+	r.AllNames = true
 	r.SourceEnds, err = s.client.Ends(ctx, topicsForSourceEnds(m, here, refresh))
 	return grown, err
 }

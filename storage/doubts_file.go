@@ -20,7 +20,7 @@ const doubtsFileName = "gracchus-log-doubts.json"
 // savedDoubts is the JSON in that file.
 type savedDoubts struct {
 	Version int `json:"version"`
-	Format  int `json:"format"` // the stored format of the release that has written the file; see History
+	Format  int `json:"format"` // see storedFormat
 	// Lock identifies the directory's lock file by boot id, device and inode (Config.FileID). If the next process finds the
 	// same id, the host has not rebooted, and the directory was not copied. The directory then has everything that was written,
 	// synced or not.
@@ -40,6 +40,10 @@ type savedDoubts struct {
 }
 
 const doubtsFileVersion = 1
+
+// storedFormat is the format that the file names, also in later formats. The previous release takes a file without it for one of the
+// formats 10 to 13, and then changes the notes of mirrors. See docs/design/stored-formats.md.
+const storedFormat = 14
 
 var errDoubtsFile = errors.New("the file of doubts is invalid")
 

@@ -4,24 +4,17 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-
-	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// History says which releases have loaded the logs of a broker. It lasts until this broker loads them.
+// History says which stored formats the log directories of a broker have had. It lasts until this broker loads the logs.
 type History int
 
-// A "format" is the numbered version of what a release stores. The file of doubts shows the history, because each release from format
-// 10 on writes it before any checkpoint or new log.
+// The file of doubts shows the history, because a broker writes it before any checkpoint or new log.
 const (
 	NeverLoaded    History = iota // the directories are new
-	BeforeFormat10                // only Kafka, or releases without the file of doubts
-	Formats10To13                 // the file of doubts names no format
-	SinceFormat14
+	BeforeFormat10                // they have no file of doubts: only Kafka has loaded them, or the formats 1 to 9
+	SinceFormat10
 )
-
-// storedFormat is the format that the file of doubts names. Later formats need no sign of their own. See docs/design/stored-formats.md.
-const storedFormat = 14
 
 // History returns the latest history of any online directory.
 func (ds Directories) History() (History, error) {
@@ -40,7 +33,7 @@ func (d *directory) history() (History, error) {
 	// Nearly every start finds this file, and so need not list all logs.
 	_, err := d.fs.Stat(d.join(doubtsFileName))
 	if err == nil {
-		return d.historyOfDoubts(), nil
+		return SinceFormat10, nil
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		return NeverLoaded, err
@@ -57,16 +50,4 @@ func (d *directory) history() (History, error) {
 		}
 	}
 	return NeverLoaded, nil
-}
-
-// historyOfDoubts takes a file that it cannot read for one of this release, which needs no upgrade. The load of the logs reports it.
-func (d *directory) historyOfDoubts() History {
-	data, err := vfs.ReadFile(d.fs, d.join(doubtsFileName), maxCheckpointBytes)
-	if err != nil {
-		return SinceFormat14
-	}
-	if saved, err := parseDoubts(data); err != nil || saved.Format > 0 {
-		return SinceFormat14
-	}
-	return Formats10To13
 }

@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// MirrorRulesPath is an empty znode. It exists once a mirror of the cluster has run with the new rules, those of level 3 of
-// mirror.version. A broker that starts with the disk of an older release then knows that it must not apply that release's rules.
-// /feature cannot show that, because it loses its levels when the last broker stops.
+// MirrorRulesPath is an empty znode. It shows that the cluster's mirrors are not those of the stored formats 8 and 9, so a broker that
+// starts with a disk of those formats must not migrate them. /feature cannot show that, because it loses its levels when the last
+// broker stops.
 const MirrorRulesPath = "/brokers/gracchus_mirror_rules"
 
 // MarkNewMirrorRules creates MirrorRulesPath, if it is missing.

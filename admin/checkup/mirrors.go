@@ -14,8 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// A topic's "mirror state" is a setting which says, for example, that it is a copy, or that it is fenced (package mirror). Each
-// state needs a certain level of the feature mirror.version on the brokers.
+// A topic's "mirror state" is a setting which says, for example, that it is a copy, or that it is fenced (package mirror). Only
+// brokers with the feature mirror.version obey it.
 
 // checkMirrors checks the mirrors, and looks for brokers that do not support the mirror state of a topic. A mirror is defined by
 // dynamic broker settings, so the names in settings show whether mirrors exist. hasAllSettings is false if some names could not be
@@ -38,16 +38,11 @@ func (e *examination) checkMirrors(ctx context.Context, settings diagnose.Settin
 			o.skip("mirrors", err)
 		}
 	}
-	var ownRetention []string // the mirrors whose copies keep records that the source deletes; this needs a feature level too
 	for _, m := range all {
 		o.addMirror(m)
-		if m.OwnRetention() && len(m.NamesIf(mirrorconfig.State.IsCopy)) > 0 {
-			ownRetention = append(ownRetention, m.Name)
-		}
 	}
 	// Check the support also without mirrors, because a topic can be fenced in a cluster that has none.
-	support, err := e.mirrorSupport(ctx, settings.HasGracchus())
-	support.OwnRetention = ownRetention
+	support, err := admin.MirrorSupport(ctx, e.topicQuery())
 	if err != nil { // the mirror state of some topics is unknown
 		o.skip("some topics that may be fenced or copies", err)
 	}
@@ -72,25 +67,4 @@ func (o *outcome) addMirror(m *mirrors.Mirror) {
 	if remark := m.ACLRemark(); remark != "" {
 		o.good = append(o.good, remark)
 	}
-}
-
-// mirrorSupport finds the brokers that lack a level of mirror.version, and the topics that need it. hasGracchus says whether any
-// broker runs Gracchus.
-func (e *examination) mirrorSupport(ctx context.Context, hasGracchus bool) (diagnose.MirrorSupport, error) {
-	q := e.topicQuery()
-	support, err := admin.MirrorSupport(ctx, q)
-	if err != nil {
-		return support, err
-	}
-	isGracchusWithoutMirrors := hasGracchus && support.NoBrokerHasIt()
-	if !isGracchusWithoutMirrors {
-		return support, nil
-	}
-	// The brokers run a release of Gracchus without mirrors. Such a release does not list the mirror settings of a topic, so those
-	// topics must be found in another way. Their state is unknown.
-	topics, err := admin.UnlistedMirrorTopics(ctx, q)
-	for _, name := range topics {
-		support.States[name] = diagnose.HiddenMirrorState
-	}
-	return support, err
 }

@@ -170,13 +170,9 @@ var (
 	CheckMirrorSource = mirrorChecks.add("mirror-source", onlyFailure,
 		"A broker cannot use the source of a mirror, or lacks the feature `mirror.version`.",
 		"Remove the cause that the message names. If the source is lost, run `gracchus mirror failover`.")
-	// CheckMirrorUnsupported is always a failure if no broker has the feature. Such brokers hide the state of a topic, so the check
-	// cannot tell a harmless promoted topic from a fenced topic or a copy.
 	CheckMirrorUnsupported = mirrorChecks.add("mirror-unsupported", eitherLevel,
-		"A broker lacks the level of `mirror.version` that the state of a topic or the retention of a mirror needs. "+
-			"It is only a warning for a promoted topic, "+
-			"unless no broker has the feature: then they hide the state.",
-		"Upgrade or stop the broker. [Going back](upgrades.md#going-back-with-mirrors) needs some steps first.")
+		"A broker lacks the feature `mirror.version`, and a topic is a copy or fenced. It is only a warning for a promoted topic.",
+		"Replace or stop the broker. [Going back to Kafka](mirror.md#go-back-to-kafka) needs some steps first.")
 	CheckMirrorStopped = mirrorChecks.add("mirror-stopped", onlyFailure,
 		"A partition has stopped following, or a matching topic or the ACLs cannot be copied.",
 		"Look up its [state](mirror.md#states).")

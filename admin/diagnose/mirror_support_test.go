@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -8,43 +9,33 @@ import (
 )
 
 func TestMirrorSupport(t *testing.T) {
-	for _, c := range []struct {
-		state mirrorconfig.State
-		other int16 // the level of broker 2
-		want  Level
-	}{
-		{mirrorconfig.Following, 0, Failure},
-		{mirrorconfig.Following, 1, ""},
-		{mirrorconfig.Fenced, 0, Failure},
-		{mirrorconfig.Fenced, 1, Failure},
-		{mirrorconfig.Fenced, 2, ""},
-		{mirrorconfig.Discarding, 1, Failure},
-		{mirrorconfig.Drill, 2, Failure},
-		{mirrorconfig.DrillEnding, 2, Failure},
-		{mirrorconfig.Drill, 3, ""},
-		{mirrorconfig.Promoted, 0, Warning},
-		{mirrorconfig.Promoted, 1, ""},
+	for state, want := range map[mirrorconfig.State]Level{
+		mirrorconfig.Following:   Failure,
+		mirrorconfig.Fenced:      Failure,
+		mirrorconfig.Discarding:  Failure,
+		mirrorconfig.Drill:       Failure,
+		mirrorconfig.DrillEnding: Failure,
+		mirrorconfig.Promoted:    Warning,
 	} {
-		support := MirrorSupport{Levels: map[int32]int16{1: 3, 2: c.other}, States: map[string]mirrorconfig.State{"t": c.state}}
-		var got Level
-		for _, p := range support.Problems() {
-			got += p.Level
-			if !strings.Contains(p.What, "broker 2") || p.Affected[0] != "t" {
-				t.Errorf("%+v lacks the broker or the topic", p)
+		t.Run(string(state), func(t *testing.T) {
+			support := MirrorSupport{States: map[string]mirrorconfig.State{"t": state}}
+			if got := support.Problems(); len(got) > 0 {
+				t.Errorf("all brokers have the feature: got %+v", got)
 			}
-		}
-		if got != c.want {
-			t.Errorf("%s beside level %d: got %q, want %q", c.state, c.other, got, c.want)
-		}
-	}
-	for level, want := range map[int16]int{2: 1, 3: 0} {
-		keeping := MirrorSupport{Levels: map[int32]int16{1: 3, 2: level}, OwnRetention: []string{"old"}}
-		if got := keeping.Problems(); len(got) != want {
-			t.Errorf("an own retention beside level %d: got %+v", level, got)
-		}
-	}
-	hidden := MirrorSupport{Levels: map[int32]int16{1: 0}, States: map[string]mirrorconfig.State{"t": mirrorconfig.NoState}}
-	if got := hidden.Problems(); len(got) != 1 || got[0].Level != Failure {
-		t.Errorf("a hidden state: got %+v, want a failure", got)
+			support.Lacking = []int32{2}
+			got := support.Problems()
+			if len(got) != 1 {
+				t.Fatalf("got %+v, want one problem", got)
+			}
+			if got[0].Level != want {
+				t.Errorf("got the level %q, want %q", got[0].Level, want)
+			}
+			if !strings.Contains(got[0].What, "broker 2") {
+				t.Errorf("%q does not name the broker", got[0].What)
+			}
+			if !slices.Equal(got[0].Affected, []string{"t"}) {
+				t.Errorf("got the topics %v, want t", got[0].Affected)
+			}
+		})
 	}
 }

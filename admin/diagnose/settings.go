@@ -36,8 +36,8 @@ type SettingNames struct {
 	Listeners []string // the listeners of all brokers, in lower case
 }
 
-// HasGracchus reports whether a broker of Gracchus has responded.
-func (n SettingNames) HasGracchus() bool {
+// hasGracchus reports whether a broker of Gracchus has responded.
+func (n SettingNames) hasGracchus() bool {
 	return slices.ContainsFunc(n.Known, func(name string) bool { return strings.HasPrefix(name, ownPrefix) })
 }
 
@@ -109,7 +109,7 @@ func (n SettingNames) accepts(name string) bool {
 		return true
 	}
 	// Only a Gracchus broker can tell whether a name with ownPrefix is right.
-	return strings.HasPrefix(name, ownPrefix) && !n.HasGracchus()
+	return strings.HasPrefix(name, ownPrefix) && !n.hasGracchus()
 }
 
 // correctName returns the setting of brokers that an unknown name probably means, or "".

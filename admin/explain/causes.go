@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 )
 
@@ -15,7 +14,6 @@ import (
 var (
 	ErrFurtherRight     = errors.New("the change needs a right on another topic")
 	ErrNoRelaySupport   = errors.New("the broker does not know the settings of relay topics")
-	ErrNoMirrorSupport  = errors.New("the broker does not know the settings of mirrors")
 	ErrTieringOff       = errors.New("a broker has no tiered storage")
 	ErrLocalRetention   = errors.New("the local retention does not fit the total one")
 	ErrTieredCompaction = errors.New("a compacted topic cannot be tiered")
@@ -31,7 +29,6 @@ var causes = []struct {
 }{
 	{kerr.TopicAuthorizationFailed, " needs ", ErrFurtherRight}, // as in "this change needs WRITE on the dead letter topic"
 	{kerr.InvalidConfig, "Unknown topic config name: " + relayconfig.Prefix, ErrNoRelaySupport},
-	{kerr.InvalidConfig, "Unknown topic config name: " + mirrorconfig.Prefix, ErrNoMirrorSupport},
 	{kerr.InvalidConfig, "functionality is disabled", ErrTieringOff},
 	{kerr.InvalidConfig, "local.retention.ms", ErrLocalRetention},
 	{kerr.InvalidConfig, "compacted topics", ErrTieredCompaction},

@@ -16,7 +16,6 @@ func TestCauses(t *testing.T) {
 		{kerr.TopicAuthorizationFailed, "A route needs WRITE on topic b", ErrFurtherRight},
 		{kerr.TopicAuthorizationFailed, "Authorization failed.", nil},
 		{kerr.InvalidConfig, "Unknown topic config name: gracchus.relay.enable", ErrNoRelaySupport},
-		{kerr.InvalidConfig, "Unknown topic config name: gracchus.mirror.state", ErrNoMirrorSupport},
 		{kerr.InvalidConfig, "Tiered Storage functionality is disabled in the broker.", ErrTieringOff},
 		{kerr.InvalidConfig, "Invalid value 9 for configuration local.retention.ms", ErrLocalRetention},
 		{kerr.InvalidConfig, "Remote log storage is unsupported for the compacted topics", ErrTieredCompaction},

@@ -73,8 +73,6 @@ func PreviewACLs(ctx context.Context, client *kgo.Client, name string) (preview 
 		preview = r.Report
 		if preview.Error != "" {
 			r.Err = errors.New(preview.Error)
-		} else if errors.Is(r.Err, ErrUnsupported) {
-			r.Err = errors.New("it has an earlier release; upgrade it")
 		}
 		if r.Err != nil && err == nil { // keep the first error
 			err = fmt.Errorf("broker %d cannot copy the ACLs: %w", r.Broker, r.Err)

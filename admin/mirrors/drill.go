@@ -22,7 +22,7 @@ type Drill struct {
 	Topics *mirrorconfig.Pattern // nil selects all topics
 }
 
-// Find describes the mirror with only the topics that the pattern selects. It fails unless all brokers know drills.
+// Find describes the mirror with only the topics that the pattern selects. It fails unless all brokers have the feature mirror.version.
 func (d *Drill) Find(ctx context.Context) (*Mirror, error) {
 	m, err := d.findWithRetries(ctx)
 	if err != nil {
@@ -33,11 +33,10 @@ func (d *Drill) Find(ctx context.Context) (*Mirror, error) {
 		return nil, err
 	}
 	// Brokers that do not respond are ignored here. The controller checks them when the state changes.
-	levels, _ := admin.MirrorLevels(ctx, admin.TopicQuery{Client: d.Client, Metadata: metadata})
-	needed := mirrorconfig.Drill.Level()
-	if older := (diagnose.MirrorSupport{Levels: levels}).Below(needed); len(older) > 0 {
-		return nil, fmt.Errorf("a drill needs level %d of the feature %s, which is missing on %s; first finish the upgrade",
-			needed, feature.Mirror, diagnose.BrokerNames(older))
+	_, lacking, _ := admin.BrokersByMirrorFeature(ctx, admin.TopicQuery{Client: d.Client, Metadata: metadata})
+	if len(lacking) > 0 {
+		return nil, fmt.Errorf("a drill needs the feature %s, which is missing on %s; first replace or stop those brokers",
+			feature.Mirror, diagnose.BrokerNames(lacking))
 	}
 	return m.keepMatching(d.Topics), nil
 }

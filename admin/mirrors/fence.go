@@ -73,8 +73,7 @@ func NewFence(ctx context.Context, source *kgo.Client, m *Mirror) (_ *Fence, war
 		obeyed:    map[string]bool{},
 		addedByUs: map[string]bool{},
 	}
-	const levelWithFences = 2 // from this level of the feature on, brokers know the setting that stateFence uses
-	if admin.HasFeature(versions, feature.Mirror, levelWithFences) {
+	if admin.HasFeature(versions, feature.Mirror, feature.MirrorLevel) {
 		f.fenceKind = stateFence{source}
 	}
 	prepared, err := f.prepare(ctx, f.topicsToFence(m))

@@ -43,7 +43,7 @@ func denyWrite(topic *string) admin.ACLFilter {
 func (f aclFence) prepare(ctx context.Context, topics []string) (preparation, error) {
 	all, err := admin.AllACLs(ctx, f.source)
 	if errors.Is(err, kerr.SecurityDisabled) { // NewFence has already found that the other kind of fence is not available
-		return preparation{}, errors.New("the source has no authorizer, and is no Gracchus with mirror.version 2 in all brokers; " +
+		return preparation{}, errors.New("the source has no authorizer, and not all its brokers are Gracchus; " +
 			"stop the producers, and leave out --fence")
 	}
 	if err != nil {

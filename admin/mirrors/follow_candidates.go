@@ -32,7 +32,7 @@ func (f *Follow) candidates(ctx context.Context, m *Mirror) (map[string]mirrorst
 	for _, name := range m.NamesIf(mirrorconfig.State.InDrill) {
 		found[name] = mirrorstatus.Candidate{Refusal: "a drill is under way; gracchus mirror drill end " + m.Name + " ends it"}
 	}
-	pattern, err := m.TopicPattern()
+	pattern, err := mirrorconfig.ParsePattern(m.Settings[mirrorconfig.Topics])
 	if err != nil {
 		return nil, err
 	}

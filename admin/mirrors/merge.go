@@ -20,10 +20,9 @@ func merge(stored *mirrorstatus.Stored, reports []admin.Reported[mirrorstatus.Br
 	defined := mirrorconfig.Parse(stored.Settings)
 	for _, name := range slices.Sorted(maps.Keys(defined)) {
 		m := &Mirror{
-			Name:         name,
-			Settings:     settingsByKey(name, stored),
-			ACLs:         aclCopyOf(name, stored, reports),
-			EarlierRules: defined[name].EarlierRules,
+			Name:     name,
+			Settings: settingsByKey(name, stored),
+			ACLs:     aclCopyOf(name, stored, reports),
 		}
 		sourceEnds := m.addRounds(reports)
 		for _, t := range stored.Topics {
@@ -75,7 +74,6 @@ func (m *Mirror) addRounds(reports []admin.Reported[mirrorstatus.Broker]) (sourc
 			m.Compared = round.Error == ""
 			m.Problems = round.Problems
 			sourceEnds = round.SourceEnds
-			m.skipsUnderscoreTopics = m.Compared && !round.AllNames
 		}
 		m.Groups = append(m.Groups, round.Groups...)
 		m.QueuesHidden = m.QueuesHidden || round.QueuesHidden

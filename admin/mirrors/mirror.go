@@ -29,8 +29,6 @@ type Mirror struct {
 	Groups   []mirrorstatus.Group
 	ACLs     ACLCopy
 
-	EarlierRules bool // an earlier release has created the mirror, and its rules still apply; see mirrorconfig.RulesNote
-
 	Compared        bool     // the controller's last comparison has reached the source
 	Errors          []string // why brokers have not compared the clusters, or have not responded
 	GroupErrors     []string // why some groups may be missing
@@ -38,8 +36,7 @@ type Mirror struct {
 	GroupsUnchecked int      // how many of those no coordinator here has compared
 	QueuesHidden    bool     // the source refuses to name the queues that have never had a member
 
-	skipsUnderscoreTopics bool                    // the controller skips topics that begin with "__"; see AddIgnoredTopics
-	selects               func(topic string) bool // the topics to which a command has limited this description; nil means all
+	selects func(topic string) bool // the topics to which a command has limited this description; nil means all
 }
 
 // Topic is a topic of a mirror.
@@ -65,15 +62,6 @@ func (m *Mirror) NamesIf(test func(mirrorconfig.State) bool) (names []string) {
 		}
 	}
 	return names
-}
-
-// TopicPattern returns the pattern by which the mirror finds new topics.
-func (m *Mirror) TopicPattern() (mirrorconfig.Pattern, error) {
-	pattern, err := mirrorconfig.ParsePattern(m.Settings[mirrorconfig.Topics])
-	if m.EarlierRules {
-		pattern = pattern.WithoutSystemNames()
-	}
-	return pattern, err
 }
 
 // Has reports whether the description has a topic.

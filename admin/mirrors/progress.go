@@ -24,7 +24,7 @@ type Progress struct {
 
 // The reasons why the time left is unknown.
 const (
-	notMeasured  = "a leader has only just begun, or is of an earlier release"
+	notMeasured  = "a leader has only just begun"
 	notShrinking = "the lag of a leader does not shrink"
 )
 

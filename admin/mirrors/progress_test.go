@@ -30,8 +30,8 @@ func TestProgress(t *testing.T) {
 		return mirrorstatus.Partition{State: mirrorstatus.Following, SourceEnd: 1000, Copied: 1000 - lag, LagMS: 60_000, Trend: &mirrorstatus.Trend{Gain: gain, OffsetBytes: size}}
 	}
 	good := behind(100, 10, 5)
-	old, away, unheard, uncommitted, trimmed := good, good, good, behind(1, 0, 5), behind(1000, 0, 0)
-	old.Trend, away.State, unheard.SourceEnd, uncommitted.LagMS, trimmed.SourceStart = nil, mirrorstatus.Retrying, -1, 0, 900
+	fresh, away, unheard, uncommitted, trimmed := good, good, good, behind(1, 0, 5), behind(1000, 0, 0)
+	fresh.Trend, away.State, unheard.SourceEnd, uncommitted.LagMS, trimmed.SourceStart = nil, mirrorstatus.Retrying, -1, 0, 900
 	for name, test := range map[string]struct {
 		leaders []led
 		left    int64
@@ -43,7 +43,7 @@ func TestProgress(t *testing.T) {
 		"larger records":     {[]led{{good, behind(100, 1, 50)}}, 55, ""},
 		"the slowest leader": {[]led{{behind(100, 1, 5)}, {good}, {uncommitted}}, 100, ""},
 		"growing":            {[]led{{good}, {behind(100, -1, 5)}}, -1, notShrinking},
-		"earlier release":    {[]led{{good}, {old}}, -1, notMeasured},
+		"new leader":         {[]led{{good}, {fresh}}, -1, notMeasured},
 		"source away":        {[]led{{good, away}}, -1, "The last known lag is 200 records"},
 		"source never seen":  {[]led{{good, unheard}}, -1, "an unknown number of records"},
 	} {

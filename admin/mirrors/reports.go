@@ -26,8 +26,8 @@ import (
 var (
 	// ErrNotFound means that the cluster has no mirror with the given name.
 	ErrNotFound = errors.New("does not exist")
-	// ErrUnsupported means that a broker is Apache Kafka, or a release of Gracchus that lacks the requested report.
-	ErrUnsupported = fmt.Errorf("it lacks the feature %s, or its level is too low; replace or upgrade it", feature.Mirror)
+	// ErrUnsupported means that a broker has no reports about mirrors, as Apache Kafka.
+	ErrUnsupported = fmt.Errorf("it lacks the feature %s; replace it", feature.Mirror)
 
 	errNoController = errors.New("the cluster has no controller now; try again")
 )
@@ -133,13 +133,7 @@ func Refresh(ctx context.Context, client *kgo.Client, name string) (*Mirror, err
 		}
 		r.Report.Rounds[name] = rounds[j].Report
 	}
-	m, err := mirrorNamed(merge(stored, reports), name)
-	if err != nil {
-		return nil, err
-	}
-	// A controller of an earlier release skips some of the source's topics without reporting them. Add those to the description.
-	m.AddIgnoredTopics(ctx, client)
-	return m, nil
+	return mirrorNamed(merge(stored, reports), name)
 }
 
 // Probe checks that all brokers reach the same source. It returns what the last broker has found there, and the number of brokers.

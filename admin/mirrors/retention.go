@@ -8,17 +8,7 @@ import (
 // OwnRetention reports whether the mirror's topics delete records by their own retention settings. Otherwise they delete the
 // records below the log start offset of the source.
 func (m *Mirror) OwnRetention() bool {
-	return mirrorconfig.SetsRetention(m.Settings, mirrorconfig.ConfigPrefix) && !m.EarlierRules
-}
-
-// RulesRemark warns that the mirror was created by an earlier release, and still behaves as it did then. For example, its own retention
-// has no effect until a switch. For other mirrors it returns "".
-func (m *Mirror) RulesRemark() string {
-	if !m.EarlierRules {
-		return ""
-	}
-	return "Mirror " + m.Name + " keeps the rules of an earlier release: " + mirrorconfig.EarlierRulesText + ". " +
-		"Without the setting " + mirrorconfig.Note(m.Name, mirrorconfig.RulesNote) + ", such a retention would delete copies at once"
+	return mirrorconfig.SetsRetention(m.Settings, mirrorconfig.ConfigPrefix)
 }
 
 // Expired returns the partitions in which the mirror's own retention has deleted records that the source still has.

@@ -54,7 +54,7 @@ func showACLChanges(cmd *cobra.Command, preview mirrorstatus.ACLPreview) (questi
 func (f following) resumeACLs(ctx context.Context, m *mirrors.Mirror, plan *mirrors.FollowPlan) {
 	name := m.ACLs.PausedMirror
 	if name == "" {
-		if m.ACLs.Mirror == "" && len(plan.Promoted) > 0 { // the switch command of an earlier release stores no pause
+		if m.ACLs.Mirror == "" && len(plan.Promoted) > 0 { // a switch before the stored format 13 has left no note of a pause
 			warn(f.cmd, "the mirror copies no ACLs; if it had --acls before its switch, repeat gracchus mirror create")
 		}
 		return

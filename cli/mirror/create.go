@@ -34,8 +34,6 @@ type creation struct {
 	name     string
 	pattern  mirrorconfig.Pattern
 	settings map[string]string
-
-	earlierRules bool // the mirror exists, and keeps the rules of an earlier release
 }
 
 func createCommand(c *connect.Flags) *cobra.Command {
@@ -140,10 +138,6 @@ func (n *creation) store(ctx context.Context, cl *kgo.Client) error {
 	} else if err != nil {
 		return err
 	}
-	n.earlierRules = old.EarlierRules
-	if n.earlierRules {
-		n.pattern = n.pattern.WithoutSystemNames()
-	}
 	matching := slices.DeleteFunc(slices.Clone(source.Topics), func(name string) bool { return !n.pattern.MatchesTopic(name) })
 	if len(matching) == 0 {
 		return exit.Errorf(exit.NotFound,
@@ -219,5 +213,5 @@ func (n *creation) checkAndAsk(ctx context.Context, cl *kgo.Client, old *mirrors
 
 // ownRetention reports whether --config gives the copies their own retention, so that they keep what the source deletes.
 func (n *creation) ownRetention() bool {
-	return mirrorconfig.SetsRetention(n.settings, mirrorconfig.ConfigPrefix) && !n.earlierRules
+	return mirrorconfig.SetsRetention(n.settings, mirrorconfig.ConfigPrefix)
 }

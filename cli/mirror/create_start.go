@@ -33,9 +33,6 @@ func (n *creation) awaitStart(ctx context.Context, cl *kgo.Client, timeout time.
 	if hasGroupPattern := n.groups != ""; hasGroupPattern && m.GroupsListed == 0 { // --groups matches no group
 		warn(n.cmd, noGroups)
 	}
-	if m.EarlierRules {
-		warn(n.cmd, m.RulesRemark())
-	}
 	n.warnOfCopiedRetention()
 	if n.replicas < 0 && len(following) > 0 { // without --replication-factor, the brokers' default applies
 		n.warnOfOneReplica(ctx, cl, following[0])

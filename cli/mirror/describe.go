@@ -88,7 +88,6 @@ Notes say why a partition has stopped, and which topics are left out.`,
 			}
 			described := make([]describedMirror, len(all))
 			for i, m := range all {
-				m.AddIgnoredTopics(ctx, cl.Client.Client)
 				described[i] = describe(m)
 			}
 			return cmdline.PrintResult(cmd, described, func() error { return printMirrors(cmd, all, described) })
@@ -171,7 +170,7 @@ func printMirrors(cmd *cobra.Command, all []*mirrors.Mirror, described []describ
 	}
 	for _, m := range all {
 		fmt.Fprintf(cmd.ErrOrStderr(), "\n%s\n", output.Printable(fmt.Sprintf("Mirror %s has %s.", m.Name, formatSettings(m.Settings))))
-		for _, line := range []string{m.RulesRemark(), m.ACLRemark(), m.Progress().String()} {
+		for _, line := range []string{m.ACLRemark(), m.Progress().String()} {
 			if line != "" {
 				fmt.Fprintln(cmd.ErrOrStderr(), output.Printable(line))
 			}

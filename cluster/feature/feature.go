@@ -4,24 +4,23 @@
 // agree on one level. ApiVersions tells clients the supported levels and the agreed one.
 package feature
 
-import (
-	"slices"
-
-	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
-)
+import "slices"
 
 // The names of the features.
 const (
 	ACL         = "acl.version"         // level 1: ACLs for networks (KIP-1276)
 	Failover    = "failover.version"    // level 2: brokers replace a broker that has failed; level 1 had other rules
 	Group       = "group.version"       // level 1: consumer groups (KIP-848)
-	Mirror      = "mirror.version"      // level 1: mirrored topics; level 2: ACLs, fences and failing back; level 3: drills
+	Mirror      = "mirror.version"      // level 3: mirrors
 	Queue       = "queue.version"       // level 1: large states of share-partitions
 	Relay       = "relay.version"       // level 1: relay topics; level 2: they drop duplicates
 	Share       = "share.version"       // level 1: share groups (KIP-932)
 	Streams     = "streams.version"     // level 1: streams groups (KIP-1071)
 	Transaction = "transaction.version" // level 2: transactions of version 2 (KIP-890)
 )
+
+// MirrorLevel is the level of Mirror that a broker needs for any work with mirrors.
+const MirrorLevel int16 = 3
 
 // Range has the levels of a feature that this release supports. Level 0 means off.
 type Range struct {
@@ -38,7 +37,7 @@ var table = []Range{
 	{Name: ACL, Min: 0, Max: 1},
 	{Name: Failover, Min: 0, Max: 2, Oldest: 2},
 	{Name: Group, Min: 0, Max: 1},
-	{Name: Mirror, Min: 0, Max: mirrorconfig.HighestLevel},
+	{Name: Mirror, Min: 0, Max: MirrorLevel},
 	{Name: Queue, Min: 0, Max: 1},
 	{Name: Relay, Min: 0, Max: 2},
 	{Name: Share, Min: 0, Max: 1},

@@ -7,9 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
-// mirrorACLsLevel is the level of the feature mirror.version that all brokers need before ACLs are copied.
-const mirrorACLsLevel = 2
-
 // checkACLMirror checks a change of the mirrors' definitions from old to next, if it makes a mirror start to copy ACLs.
 func (m *Mirrors) checkACLMirror(ctx context.Context, old, next map[string]*mirrorconfig.Mirror) error {
 	for name, mirror := range next {
@@ -30,7 +27,7 @@ func (m *Mirrors) checkMayCopyACLs(ctx context.Context, all map[string]*mirrorco
 	if !m.settings.Broker().Authorizer.Enabled {
 		return mirrorconfig.ErrNoAuthorizer
 	}
-	if err := m.checkMirrorLevel(ctx, mirrorACLsLevel); err != nil {
+	if err := m.checkMirrorFeature(ctx); err != nil {
 		return err
 	}
 	return m.CheckNotSwitched(ctx, all, mirror.ClusterID)

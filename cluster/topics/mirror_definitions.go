@@ -79,7 +79,7 @@ func (m *Mirrors) CheckChange(ctx context.Context, before, after map[string]stri
 // which replace the settings that these topics have in the source.
 func (m *Mirrors) checkMirror(ctx context.Context, old, next *mirrorconfig.Mirror) error {
 	sameErrAndConfig := old != nil && fmt.Sprint(old.Err) == fmt.Sprint(next.Err) && maps.Equal(old.Config, next.Config)
-	if sameErrAndConfig && old.OwnRetention() == next.OwnRetention() {
+	if sameErrAndConfig {
 		return nil // the checks below depend on nothing else, and an old mistake must not block other changes
 	}
 	if next.Err != nil {
@@ -92,20 +92,15 @@ func (m *Mirrors) checkMirror(ctx context.Context, old, next *mirrorconfig.Mirro
 	if err := m.settings.ValidateTopicAll(values); err != nil {
 		return err
 	}
-	switch {
-	case next.OwnRetention() && (old == nil || !old.OwnRetention()):
-		// The copies get a retention of their own. A leader of an earlier release would still delete what the source deletes.
-		return m.checkMirrorLevel(ctx, mirrorconfig.OwnRetentionLevel)
-	case old == nil:
-		const firstLevel = 1
-		return m.checkMirrorLevel(ctx, firstLevel)
+	if old == nil {
+		return m.checkMirrorFeature(ctx)
 	}
 	return nil
 }
 
-func (m *Mirrors) checkMirrorLevel(ctx context.Context, level int16) error {
+func (m *Mirrors) checkMirrorFeature(ctx context.Context) error {
 	// checkFeature builds its error with the function that it is given. This error needs no code of the protocol.
-	return checkFeature(ctx, m.zk, feature.Mirror, level, fmt.Errorf)
+	return checkFeature(ctx, m.zk, feature.Mirror, feature.MirrorLevel, fmt.Errorf)
 }
 
 func (m *Mirrors) checkMirrorUnused(ctx context.Context, mirror string) error {

@@ -65,15 +65,15 @@ func keepMirrorSettings(before, after map[string]string, copied []string) {
 // applyTransition checks that a client may take a topic from oldState to the state in overrides. It then writes the complete state
 // settings to overrides, which can be more than the client has set.
 func (m *Mirrors) applyTransition(ctx context.Context, topic string, oldState mirrorconfig.Topic, overrides map[string]string) error {
-	next, featureLevel, err := mirrorconfig.Transition(mirrorconfig.Client, oldState, mirrorconfig.TopicOf(overrides))
+	next, needsFeature, err := mirrorconfig.Transition(mirrorconfig.Client, oldState, mirrorconfig.TopicOf(overrides))
 	if err != nil {
 		return refuseConfig("%v", err)
 	}
 	next.WriteTo(overrides)
-	if featureLevel == 0 {
+	if !needsFeature {
 		return nil
 	}
-	return m.checkState(ctx, topic, overrides, featureLevel)
+	return m.checkState(ctx, topic, overrides)
 }
 
 func (m *Mirrors) settingsFromMirror(t mirrorconfig.Topic) []string {
@@ -88,9 +88,8 @@ func (m *Mirrors) settingsFromMirror(t mirrorconfig.Topic) []string {
 	return names
 }
 
-// checkState checks that a topic may enter its new state, and that all brokers have the given level of the feature
-// mirror.version.
-func (m *Mirrors) checkState(ctx context.Context, topic string, settings map[string]string, level int16) error {
+// checkState checks that a topic may enter its new state, and that all brokers have the feature mirror.version.
+func (m *Mirrors) checkState(ctx context.Context, topic string, settings map[string]string) error {
 	t := mirrorconfig.TopicOf(settings)
 	if protocol.IsOwnTopic(topic) || relayconfig.Enabled(settings) {
 		return refuseConfig("Mirrors leave out relay topics, and the brokers' own topics.")
@@ -98,7 +97,7 @@ func (m *Mirrors) checkState(ctx context.Context, topic string, settings map[str
 	if t.State == mirrorconfig.Following && m.All()[t.Mirror] == nil {
 		return errMirrorSetting(mirrorconfig.TopicState)
 	}
-	return checkFeature(ctx, m.zk, feature.Mirror, level, refuseConfig)
+	return checkFeature(ctx, m.zk, feature.Mirror, feature.MirrorLevel, refuseConfig)
 }
 
 func refuseConfig(format string, args ...any) error {

@@ -138,10 +138,6 @@ func checkCopies(covered []coveredTopic, c dynconfig.BrokerChange, defaults map[
 		if t.protector == nil || !mirrorconfig.StateOf(t.Overrides).IsCopy() || old == nil || next == nil {
 			continue
 		}
-		if old.EarlierRules != next.EarlierRules { // the mirror starts or stops behaving as in an earlier release
-			note := mirrorconfig.Note(name, mirrorconfig.RulesNote)
-			return t.protector.Refuse(t.Name, "a change of "+note+" "+dataloss.OfMirrorNote(note, old.EarlierRules))
-		}
 		t.Defaults = defaults
 		change := topicrules.Change{From: t.Topic, To: t.Topic}
 		change.To.Overrides = maps.Clone(t.Overrides)

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
-	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
 // Unknown stands for a value that the brokers do not show. The rules assume the worst of it.
@@ -49,18 +48,6 @@ func Defaults() map[string]string {
 		}
 	}
 	return names
-}
-
-// OfMirrorNote returns the effect of a change of a broker setting, if that setting is a [mirrorconfig.RulesNote], which says which
-// retention a mirror obeys. Otherwise it returns "". The name of such a note contains that of its mirror, so Find cannot know it.
-func OfMirrorNote(name string, isRemoved bool) string {
-	switch {
-	case !mirrorconfig.IsRulesNote(name):
-		return ""
-	case isRemoved:
-		return "deletes the copies beyond the mirror's own retention"
-	}
-	return "deletes the copies of records that the source has deleted"
 }
 
 type rule struct {

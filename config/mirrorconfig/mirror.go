@@ -81,8 +81,7 @@ func CheckName(name string) error {
 
 // Pattern selects topics or groups. The zero value selects none.
 type Pattern struct {
-	whole            *regexp.Regexp
-	skipsSystemNames bool // see IsSystemName
+	whole *regexp.Regexp
 }
 
 // IsSystemName reports whether a name begins with two underscores. Brokers and tools such as monitors use such names for their
@@ -99,16 +98,7 @@ func ParsePattern(text string) (p Pattern, err error) {
 
 // Matches reports whether the pattern selects a name.
 func (p Pattern) Matches(name string) bool {
-	if p.skipsSystemNames && IsSystemName(name) {
-		return false
-	}
 	return p.whole != nil && p.whole.MatchString(name)
-}
-
-// WithoutSystemNames returns a pattern that selects no name for which IsSystemName is true.
-func (p Pattern) WithoutSystemNames() Pattern {
-	p.skipsSystemNames = p.whole != nil
-	return p
 }
 
 // MatchesTopic is Matches, but it never selects the brokers' own topics.
@@ -125,8 +115,10 @@ type Mirror struct {
 	Config            map[string]string // topic settings that override the source's values
 	Err               error             // why the definition cannot be used
 
-	EarlierRules bool // the mirror has a RulesNote, so Topics and Groups skip system names
-	ACLsPaused   bool // a switch has stopped the copying of ACLs; see ACLsNote
+	ACLsPaused bool // a switch has stopped the copying of ACLs; see ACLsNote
+	// MinRetention has the notes that a migration has made of RetentionSettings. A copy gets such a value if the source's is lower.
+	// Like the source's, it applies only after the switch.
+	MinRetention map[string]int64
 }
 
 // Parse returns the mirrors in the dynamic configuration for all brokers, by name.
@@ -214,4 +206,4 @@ func SetsRetention(settings map[string]string, keyPrefix string) bool {
 
 // OwnRetention reports whether the topics of this mirror delete records by their own retention, and not by the source's log
 // start offset.
-func (m *Mirror) OwnRetention() bool { return SetsRetention(m.Config, "") && !m.EarlierRules }
+func (m *Mirror) OwnRetention() bool { return SetsRetention(m.Config, "") }

@@ -70,7 +70,7 @@ func (t Topic) AppliesRetention(mirrors map[string]string) bool {
 		return true
 	}
 	keyPrefix := Setting(t.Mirror, ConfigPrefix) // gracchus.mirror.<name>.config.
-	return t.State == Following && SetsRetention(mirrors, keyPrefix) && !keepsEarlierRules(mirrors, t.Mirror)
+	return t.State == Following && SetsRetention(mirrors, keyPrefix)
 }
 
 // IsTopicSetting reports whether a setting ties a topic to its mirror.

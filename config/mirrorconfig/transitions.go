@@ -20,7 +20,8 @@ type transition struct {
 	by    Actor
 	from  []State
 	asked State
-	level int16 // the level of the feature mirror.version that all brokers need
+	// needsFeature means that all brokers must have the feature mirror.version.
+	needsFeature bool
 	// apply gets the topic with its new state, and changes the other settings that go with the transition.
 	apply func(t Topic, c change) (Topic, error)
 }
@@ -32,36 +33,36 @@ type change struct{ before, wanted Topic }
 var transitions = []transition{
 	// DELETES the records below the source's log start offset, for as long as the topic follows, as in any newly created copy.
 	// If the mirror has a retention of its own, that retention applies instead (see AppliesRetention).
-	{by: Client, from: []State{NoState, Promoted, Fenced}, asked: Following, level: 2, apply: follow},
+	{by: Client, from: []State{NoState, Promoted, Fenced}, asked: Following, needsFeature: true, apply: follow},
 
 	// DELETES the records at and above the forks, which the client names for partitions with records that the source lacks.
-	{by: Client, from: []State{Following}, asked: Discarding, level: 2, apply: discardFromForks},
-	{by: Client, from: []State{Discarding}, asked: Following, level: 2, apply: followAfterDiscard},
+	{by: Client, from: []State{Following}, asked: Discarding, needsFeature: true, apply: discardFromForks},
+	{by: Client, from: []State{Discarding}, asked: Following, needsFeature: true, apply: followAfterDiscard},
 
-	{by: Client, from: []State{Following}, asked: DrillStarting, level: 3, apply: setStateOnly},
-	{by: Controller, from: []State{DrillStarting}, asked: Drill, level: 0, apply: storeEnds},
-	{by: Client, from: []State{Drill}, asked: DrillStarting, level: 0, apply: ignoreRequest}, // a repeated command finds the drill begun
+	{by: Client, from: []State{Following}, asked: DrillStarting, needsFeature: true, apply: setStateOnly},
+	{by: Controller, from: []State{DrillStarting}, asked: Drill, apply: storeEnds},
+	{by: Client, from: []State{Drill}, asked: DrillStarting, apply: ignoreRequest}, // a repeated command finds the drill begun
 	// DELETES the records that were written in the drill: those after the copied ones (Topic.Ends).
-	{by: Client, from: []State{Drill}, asked: DrillEnding, level: 3, apply: discardFromEnds},
-	{by: Client, from: []State{DrillEnding}, asked: Following, level: 3, apply: followAfterDrill},
-	{by: Client, from: []State{Drill}, asked: Promoted, level: 0, apply: setStateOnly}, // a fail-over keeps the records of the drill
+	{by: Client, from: []State{Drill}, asked: DrillEnding, needsFeature: true, apply: discardFromEnds},
+	{by: Client, from: []State{DrillEnding}, asked: Following, needsFeature: true, apply: followAfterDrill},
+	{by: Client, from: []State{Drill}, asked: Promoted, apply: setStateOnly}, // a fail-over keeps the records of the drill
 
-	{by: Client, from: []State{Following, Discarding, DrillStarting, DrillEnding}, asked: Stopping, level: 0, apply: dropForks},
-	{by: Controller, from: []State{Stopping}, asked: Promoted, level: 0, apply: storeEnds},
-	{by: Client, from: []State{Promoted}, asked: Stopping, level: 0, apply: ignoreRequest}, // a repeated command finds the topic promoted
-	{by: Client, from: []State{Promoted}, asked: NoState, level: 0, apply: setStateOnly},   // before the cluster moves to Apache Kafka
+	{by: Client, from: []State{Following, Discarding, DrillStarting, DrillEnding}, asked: Stopping, apply: dropForks},
+	{by: Controller, from: []State{Stopping}, asked: Promoted, apply: storeEnds},
+	{by: Client, from: []State{Promoted}, asked: Stopping, apply: ignoreRequest}, // a repeated command finds the topic promoted
+	{by: Client, from: []State{Promoted}, asked: NoState, apply: setStateOnly},   // before the cluster moves to Apache Kafka
 
-	{by: Client, from: []State{NoState, Promoted}, asked: Fenced, level: 2, apply: fence},
-	{by: Client, from: []State{Fenced}, asked: NoState, level: 0, apply: unfence}, // the result is NoState or Promoted, as before the fence
+	{by: Client, from: []State{NoState, Promoted}, asked: Fenced, needsFeature: true, apply: fence},
+	{by: Client, from: []State{Fenced}, asked: NoState, apply: unfence}, // the result is NoState or Promoted, as before the fence
 
 	// The forks and ends of a backup are outdated. The leaders compare their logs with the source's again.
-	{by: Restore, from: []State{Discarding, DrillStarting, Drill, DrillEnding}, asked: Following, level: 0, apply: dropForksAndEnds},
+	{by: Restore, from: []State{Discarding, DrillStarting, Drill, DrillEnding}, asked: Following, apply: dropForksAndEnds},
 }
 
-// Transition returns the topic after an actor has asked for a change, and the level of mirror.version that the change needs. It
+// Transition returns the topic after an actor has asked for a change, and whether all brokers need mirror.version for it. It
 // refuses a change of state that the table does not list. It also refuses a change of any setting that the transition itself does
 // not make. With an error, it returns the unchanged topic.
-func Transition(by Actor, before, wanted Topic) (next Topic, level int16, err error) {
+func Transition(by Actor, before, wanted Topic) (next Topic, needsFeature bool, err error) {
 	next = before
 	// A topic that is no longer a copy may leave its mirror. It then loses all settings of the mirror but its state.
 	leavesMirror := before.Mirror != "" && wanted.Mirror == ""
@@ -73,19 +74,19 @@ func Transition(by Actor, before, wanted Topic) (next Topic, level int16, err er
 			return row.by == by && row.asked == wanted.State && slices.Contains(row.from, before.State)
 		})
 		if i < 0 {
-			return before, 0, &SettingError{TopicState}
+			return before, false, &SettingError{TopicState}
 		}
 		next.State = wanted.State
-		level = transitions[i].level
+		needsFeature = transitions[i].needsFeature
 		next, err = transitions[i].apply(next, change{before: before, wanted: wanted})
 		if err != nil {
-			return before, 0, err
+			return before, false, err
 		}
 	}
 	if err := checkOtherSettings(before, wanted, next); err != nil {
-		return before, 0, err
+		return before, false, err
 	}
-	return next, level, nil
+	return next, needsFeature, nil
 }
 
 // checkOtherSettings keeps an actor from changing settings freely. For each one but the state, it must ask for the old value, or for

@@ -102,7 +102,7 @@ func TestMirrorCopiesNetworks(t *testing.T) {
 // The broker still believes that the mirror has the setting.
 func TestMirrorACLsEndUnnoticed(t *testing.T) {
 	for name, end := range map[string]func(*site){
-		"earlier command": (*site).failOver,
+		"switch without a pause": (*site).failOver,
 		"late notification": func(s *site) {
 			s.must(s.broker.Parts().ZK.Configs.Update(s.Context(), zkmeta.DefaultConfig(zkmeta.BrokerEntities), func(values map[string]string) error {
 				delete(values, mirrorconfig.Setting("old", mirrorconfig.ACLs))

@@ -2,7 +2,6 @@ package integration
 
 import (
 	"context"
-	"encoding/json"
 	"strings"
 	"testing"
 	"time"
@@ -12,10 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/admin/mirrors"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
-	"github.com/gracchus-mq/gracchus/protocol/report/mirrorstatus"
 )
 
 func (s *site) startQueueAt(offset int64) {
@@ -152,12 +149,4 @@ func TestMirrorQueueObstacles(t *testing.T) {
 		source.configureQueue(groupconfig.MessageTTL, "86400000")
 		target.expectObstacle("topics outside of the mirror")
 	})
-}
-
-func TestMirrorQueueAtAnEarlierCoordinator(t *testing.T) {
-	var round mirrorstatus.Round
-	err := json.Unmarshal([]byte(`{"groups":[{"name":"g","queue":true}]}`), &round)
-	if problems := (&mirrors.Mirror{Groups: round.Groups}).GroupProblems(); err != nil || len(problems) != 1 {
-		t.Errorf("got %v, %v", problems, err)
-	}
 }

@@ -29,6 +29,9 @@ type Config struct {
 	ClusterID string
 	Settings  *config.Settings
 	Store     *storage.Store
+	// Migrate changes the stored configurations of earlier formats, before they are read. It is called again if its error wraps
+	// dynconfig.ErrUnusable.
+	Migrate func(context.Context) error
 	// ChangeListeners opens and closes listeners after the broker's configuration has changed. After an
 	// error it is called again.
 	ChangeListeners func(context.Context) error
@@ -83,6 +86,9 @@ func New(cfg Config, zk *zkmeta.Client) (a *Applier, err error) {
 
 // Start applies all configurations, and then follows their changes.
 func (a *Applier) Start(ctx context.Context) error {
+	if err := a.retryUntilValid(ctx, a.cfg.Migrate); err != nil {
+		return err
+	}
 	if err := a.retryUntilValid(ctx, a.groups.Watcher.Start); err != nil {
 		return err
 	}

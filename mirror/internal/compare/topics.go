@@ -168,6 +168,7 @@ func (p *Plan) planSettings(m *mirrorconfig.Mirror, name string, original Origin
 func settings(m *mirrorconfig.Mirror, original Original) map[string]string {
 	all := map[string]string{mirrorconfig.TopicMirror: m.Name, mirrorconfig.TopicState: string(mirrorconfig.Following)}
 	maps.Copy(all, original.Settings.Values)
+	raiseRetention(all, m.MinRetention)
 	maps.Copy(all, m.Config) // the mirror's own topic settings override the source's
 	if isCompacted(all) {    // such a topic cannot be tiered
 		delete(all, remoteconfig.TopicEnable)
@@ -184,6 +185,17 @@ func settings(m *mirrorconfig.Mirror, original Original) map[string]string {
 		}
 	}
 	return all
+}
+
+// raiseRetention raises the limits in a topic's settings to the minimums. A negative limit means none.
+func raiseRetention(settings map[string]string, minimums map[string]int64) {
+	for name, minimum := range minimums {
+		limit, err := strconv.ParseInt(settings[name], 10, 64)
+		isLower := limit >= 0 && (minimum < 0 || limit < minimum)
+		if err != nil || isLower {
+			settings[name] = strconv.FormatInt(minimum, 10)
+		}
+	}
 }
 
 func isCompacted(settings map[string]string) bool {

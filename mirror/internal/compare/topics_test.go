@@ -32,6 +32,29 @@ func TestTieredCopies(t *testing.T) {
 	}
 }
 
+func TestNoteRaisesTheRetentionOfACopy(t *testing.T) {
+	for _, test := range []struct{ name, source, note, own, want string }{
+		{name: "longer", source: "10", note: "20", want: "20"},
+		{name: "shorter", source: "10", note: "5", want: "10"},
+		{name: "unlimited", source: "10", note: "-1", want: "-1"},
+		{name: "unlimited source", source: "-1", note: "20", want: "-1"},
+		{name: "unknown source", source: "", note: "20", want: "20"},
+		{name: "own retention", source: "10", note: "20", own: "5", want: "5"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			stored := map[string]string{"gracchus.mirror.old.topics": ".*", "gracchus.note.mirror.old.retention.bytes": test.note}
+			if test.own != "" {
+				stored["gracchus.mirror.old.config.retention.bytes"] = test.own
+			}
+			original := Original{Settings: source.Settings{Values: map[string]string{"retention.bytes": test.source}}}
+			plan := Topics(mirrorconfig.Parse(stored)["old"], map[string]Original{"t": original}, nil)
+			if got := plan.Create[0].Settings["retention.bytes"]; got != test.want {
+				t.Errorf("got %s, want %s", got, test.want)
+			}
+		})
+	}
+}
+
 func TestOnlyTheTopicsOfBrokersStayOut(t *testing.T) {
 	m := mirrorconfig.Parse(map[string]string{"gracchus.mirror.old.topics": ".*"})["old"]
 	there := map[string]Original{"__connect-offsets": {}, "__consumer_offsets": {Reserved: true}, "__remote_log_metadata": {}, "_vendor": {Reserved: true}}

@@ -1,5 +1,4 @@
-// Package mirrorstatus has what brokers report about mirrors. Package mirror defines their words. mirror.version is a feature level,
-// which says what a broker's mirrors can do.
+// Package mirrorstatus has what brokers report about mirrors. Package mirror defines their words.
 package mirrorstatus
 
 // The names of the reports.

@@ -32,7 +32,7 @@ type Partition struct {
 	// Older is set for a topic that existed here before it joined the mirror. It counts the offsets that the source still has,
 	// but that this cluster has already deleted.
 	Older  int64  `json:"older,omitempty"`
-	Trend  *Trend `json:"trend,omitempty"` // nil until the leader has measured it, and from brokers with mirror.version 1
+	Trend  *Trend `json:"trend,omitempty"` // nil until the leader has measured it
 	Leader int32  `json:"-"`               // the id of the reporting broker; the receiver of the report sets it
 }
 

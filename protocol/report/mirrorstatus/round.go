@@ -10,7 +10,8 @@ type Round struct {
 	Error string `json:"error,omitempty"` // why topics and groups were not compared
 
 	Controller bool `json:"controller,omitempty"` // this is the controller's round
-	// AllNames means that topics whose names begin with __ were compared too. Controllers do that from mirror.version 3 on.
+	// AllNames means that topics whose names begin with __ were compared too, which is always so. Without it, the commands of
+	// the previous release report those topics as skipped.
 	AllNames bool      `json:"allNames,omitempty"`
 	ACLs     ACLs      `json:"acls,omitzero"`
 	Problems []Problem `json:"problems,omitempty"`
@@ -56,7 +57,6 @@ type Problem struct {
 // Group is a group of the source.
 type Group struct {
 	Name            string   `json:"name"`
-	SkippedQueue    bool     `json:"queue,omitempty"` // it is a queue, and the broker has mirror.version 1, which copies no queues
 	MembersAtSource bool     `json:"membersAtSource,omitempty"`
 	MembersHere     bool     `json:"membersHere,omitempty"`
 	Behind          []string `json:"behind,omitempty"`    // the topics whose offsets have yet to be copied
@@ -70,9 +70,6 @@ type Group struct {
 
 // Problem returns why the group's offsets are not copied, or else its Warning, or "".
 func (g Group) Problem() string {
-	if g.SkippedQueue {
-		return "its coordinator here has an earlier release, which copies no queues; upgrade that broker"
-	}
 	if g.Error != "" {
 		return g.Error
 	}
