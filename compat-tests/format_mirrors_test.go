@@ -14,7 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// Each archive in this folder has what the data formats 7 to 9 add. Commit cf5c15fb wrote them. They have two clusters:
+// The archives of format 9 in this folder have what the formats 7 to 9 add. Commit cf5c15fb wrote them. They have two clusters:
 //
 //   - "standby" has the mirror "main", with the topics "following", "promoted" and "discarding".
 //   - "main" has the fenced original of "promoted", a tiered topic with a long name, and the mirror "standby" with the setting acls.
@@ -33,28 +33,24 @@ type mirrorPair struct {
 
 func startMirrorPair(t *testing.T, dir string) mirrorPair {
 	sources := t.TempDir()
-	start := func(name string) *harness.Broker {
-		o := formatOptions(filepath.Join(dir, name), 9)
-		o.Properties = append(o.Properties, "gracchus.mirror.sources.dir="+sources,
-			"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:ANONYMOUS")
-		b := harness.StartGracchus(t, o)
-		if err := os.WriteFile(filepath.Join(sources, name+".properties"), []byte("bootstrap.servers="+b.Addr), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return b
+	return mirrorPair{t, startMirrorSite(t, dir, "main", sources), startMirrorSite(t, dir, "standby", sources)}
+}
+
+// startMirrorSite starts one cluster, and adds it to the folder with the sources of mirrors.
+func startMirrorSite(t *testing.T, dir, name, sources string) *harness.Broker {
+	o := formatOptions(filepath.Join(dir, name), 9)
+	o.Properties = append(o.Properties, "gracchus.mirror.sources.dir="+sources,
+		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:ANONYMOUS")
+	b := harness.StartGracchus(t, o)
+	if err := os.WriteFile(filepath.Join(sources, name+".properties"), []byte("bootstrap.servers="+b.Addr), 0o600); err != nil {
+		t.Fatal(err)
 	}
-	return mirrorPair{t, start("main"), start("standby")}
+	return b
 }
 
 func (p mirrorPair) stop() {
 	p.standby.StopCleanly(p.t)
 	p.main.StopCleanly(p.t)
-}
-
-// await repeats a command until its output has a text.
-func (p mirrorPair) await(b *harness.Broker, command, text string) {
-	p.t.Helper()
-	runCommands(p.t, b, fmt.Sprintf(`until { gracchus %s || true; } 2>&1 | grep -F '%s' >/dev/null; do sleep 0.1; done`, command, text))
 }
 
 // allow adds an ACL in the standby, and waits for its copy.
@@ -64,7 +60,7 @@ func (p mirrorPair) allow(user string) {
 	if _, err := kadm.NewClient(franz(p.t, p.standby)).CreateACLs(p.t.Context(), acl); err != nil {
 		p.t.Fatal(err)
 	}
-	p.await(p.main, "acl list", user)
+	awaitOutput(p.t, p.main, "acl list", user)
 }
 
 func (p mirrorPair) expectRefusal(b *harness.Broker, topic, why string) {
@@ -107,7 +103,7 @@ func recordMirrorFormat(t *testing.T, format int, killed bool) {
 	}
 	runCommands(t, p.standby, "gracchus mirror create main --yes --topics '"+strings.Join(topics, "|")+"'")
 	for _, topic := range topics {
-		p.await(p.standby, "topic list", topic)
+		awaitOutput(p.t, p.standby, "topic list", topic)
 		checkTopic(t, p.standby, topic, 1, formatRecords)
 	}
 	runCommands(t, p.standby, "echo bootstrap.servers="+p.main.Addr+` >fence
@@ -135,7 +131,7 @@ func (p mirrorPair) checkStored() {
 	checkTieredData(p.t, p.main, longTopic)
 	checkTopic(p.t, p.main, "promoted", 1, formatRecords)
 	p.expectRefusal(p.main, "promoted", "is fenced")
-	p.await(p.main, "acl list", "User:stored")
+	awaitOutput(p.t, p.main, "acl list", "User:stored")
 	for topic, records := range map[string]int{"following": formatRecords, "promoted": 2 * formatRecords, "discarding": formatRecords} {
 		checkTopic(p.t, p.standby, topic, 1, records)
 		settings, err := kadm.NewClient(franz(p.t, p.standby)).DescribeTopicConfigs(p.t.Context(), topic)

@@ -3,6 +3,7 @@ package compat
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -25,6 +26,7 @@ import (
 // stop, and one after kill -9 with an open transaction. Commit 473e5075 wrote those of format 6. They also have
 // what formats 4 and 5 add, and keep the log directory in "logs" and the remote store in "store".
 // format_mirrors_test.go has the formats 7 to 9. The archives of format 12 have all of format 6, and streams groups.
+// format_notes_test.go and format_cluster_test.go have the formats 10, 11 and 13 to 18.
 //
 // To record archives, run TestDataOfEarlierFormats. Set GRACCHUS_BINARY to the binary of that
 // release and RECORD_FORMAT to the number of the format.
@@ -166,6 +168,19 @@ func packFormat(t *testing.T, dir, folder string, format int, killed bool) {
 	}
 	if out, err := exec.Command("tar", "--sparse", "-czf", archive, "-C", dir, ".").CombinedOutput(); err != nil {
 		t.Fatalf("tar: %v\n%s", err, out)
+	}
+}
+
+// awaitOutput repeats a command until its output has a text.
+func awaitOutput(t *testing.T, b *harness.Broker, command, text string) {
+	t.Helper()
+	runCommands(t, b, fmt.Sprintf(`until { gracchus %s || true; } 2>&1 | grep -F '%s' >/dev/null; do sleep 0.1; done`, command, text))
+}
+
+func expectError(t *testing.T, what string, got, want error) {
+	t.Helper()
+	if !errors.Is(got, want) {
+		t.Errorf("%s got %v, want %v", what, got, want)
 	}
 }
 
