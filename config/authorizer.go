@@ -78,24 +78,9 @@ func authorizerOf(v values, given map[string]string, java JVM, cluster *ZooKeepe
 		}
 		a.SuperUsers = append(a.SuperUsers, p)
 	}
-	if err := checkBareURL(given); err != nil {
-		return a, err
-	}
 	var err error
 	a.ZooKeeper, err = aclZooKeeperOf(v, given, java, cluster)
 	return a, err
-}
-
-// checkBareURL refuses zookeeper.url without the prefix "authorizer.", if it is unclear where the ACLs are meant to be. The
-// property is unknown, but earlier releases stored the ACLs at its address. Ignoring it could drop all those ACLs.
-func checkBareURL(given map[string]string) error {
-	bare := trim(given["zookeeper.url"])
-	_, hasPrefixed := given["authorizer.zookeeper.url"]
-	if bare == "" || hasPrefixed || bare == trim(given["zookeeper.connect"]) {
-		return nil
-	}
-	return errors.New("zookeeper.url is no property of a broker. If the ACLs are at this address, rename it to " +
-		"authorizer.zookeeper.url. If they are at zookeeper.connect, remove it")
 }
 
 // aclZooKeeperOf returns the settings of a separate ZooKeeper for the ACLs, or nil if they are in the cluster's. It copies both maps,

@@ -3,7 +3,6 @@ package config
 import (
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -47,25 +46,16 @@ func TestAuthorizer(t *testing.T) {
 	}
 }
 
+// As in Kafka, only the name with the prefix "authorizer." moves the ACLs. The start warns of the other one.
 func TestBareZooKeeperURLMovesNoACLs(t *testing.T) {
-	given := map[string]string{"zookeeper.connect": "h:1", "zookeeper.url": "i:2"}
-	if _, report, err := Parse(given); err != nil || !slices.Equal(report.Unknown, []string{"zookeeper.url"}) {
-		t.Errorf("without an authorizer: unknown properties %q, error %v", report.Unknown, err)
+	s, report, err := Parse(map[string]string{"zookeeper.connect": "h:1", "zookeeper.url": "i:2", "authorizer.class.name": aclAuthorizer})
+	if err != nil {
+		t.Fatal(err)
 	}
-
-	given["authorizer.class.name"] = aclAuthorizer
-	if _, _, err := Parse(given); err == nil || !strings.Contains(err.Error(), "rename it to authorizer.zookeeper.url") {
-		t.Errorf("with an authorizer: error %v, want a refusal", err)
+	if !slices.Equal(report.Unknown, []string{"zookeeper.url"}) {
+		t.Errorf("the unknown properties are %q, want zookeeper.url", report.Unknown)
 	}
-
-	given["zookeeper.url"] = "h:1"
-	if s, _, err := Parse(given); err != nil || s.Broker().Authorizer.ZooKeeper != nil {
-		t.Errorf("with the address of the cluster: error %v, want the ACLs in the cluster's ZooKeeper", err)
-	}
-
-	given["zookeeper.url"] = "i:2"
-	given["authorizer.zookeeper.url"] = "j:3"
-	if s, _, err := Parse(given); err != nil || !slices.Equal(s.Broker().Authorizer.ZooKeeper.Servers, []string{"j:3"}) {
-		t.Errorf("with both names: error %v, want the ACLs at j:3", err)
+	if z := s.Broker().Authorizer.ZooKeeper; z != nil {
+		t.Errorf("the ACLs are at %q, want them in the cluster's ZooKeeper", z.Servers)
 	}
 }
