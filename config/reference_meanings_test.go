@@ -93,12 +93,11 @@ var notes = map[string]string{
 	"gracchus.paused":                                        "Each broker logs a change.",
 	"gracchus.message.ttl.ms":                                "The highest value is ten years.",
 
-	"gracchus.relay.enable":          "The topic must have no records, and it stays a relay topic.",
-	"gracchus.relay.failed.topic":    "Every relay topic needs it.",
-	"gracchus.relay.check.topic":     "Half messages need it.",
-	"gracchus.relay.check.max":       "With the defaults, that takes four days.",
-	"gracchus.relay.delay.ms":        "It can be at most gracchus.relay.max.delay.ms. A half message gets the value that holds at its commit.",
-	"gracchus.relay.dedup.window.ms": "Setting it needs relay.version 2 in every registered broker.",
+	"gracchus.relay.enable":       "The topic must have no records, and it stays a relay topic.",
+	"gracchus.relay.failed.topic": "Every relay topic needs it.",
+	"gracchus.relay.check.topic":  "Half messages need it.",
+	"gracchus.relay.check.max":    "With the defaults, that takes four days.",
+	"gracchus.relay.delay.ms":     "It can be at most gracchus.relay.max.delay.ms. A half message gets the value that holds at its commit.",
 
 	"remote.storage.enable":                         "Compacted topics, relay topics and the brokers' own topics cannot have it.",
 	"gracchus.remote.upload.ms":                     "This bounds what a restore from the bucket lacks. Each segment is three objects, so prefer minutes to seconds.",

@@ -50,7 +50,8 @@ func (m *Manager) checkRelay(ctx context.Context, c overridesChange) error {
 	if c.makesRelay() && m.isInternal(c.topic) {
 		return invalidRelay("%s is an internal topic, and cannot be a relay topic", c.topic)
 	}
-	if level := c.neededLevel(); level > 0 {
+	if c.makesRelay() {
+		const level = 2
 		if err := checkFeature(ctx, m.zk, feature.Relay, level, invalidRelay); err != nil {
 			return err
 		}

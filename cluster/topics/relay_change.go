@@ -25,18 +25,6 @@ func (c overridesChange) makesRelay() bool {
 	return relayconfig.Enabled(c.after) && !relayconfig.Enabled(c.before)
 }
 
-// neededLevel returns the level of the relay feature that every broker needs for the change, or 0. Any new value of the
-// deduplication window needs level 2, even the value 0, because level 1 does not know the setting.
-func (c overridesChange) neededLevel() int16 {
-	if window, set := c.after[relayconfig.DedupWindowMS]; set && window != c.before[relayconfig.DedupWindowMS] {
-		return 2
-	}
-	if c.makesRelay() {
-		return 1
-	}
-	return 0
-}
-
 // changesRouting reports whether the change can affect where records go. That includes the removal of a route, and a shorter wait
 // for a producer's commit or rollback. Both can send records to the topic for failed ones.
 func (c overridesChange) changesRouting() bool {

@@ -24,17 +24,16 @@ import (
 //
 // Numbers are varints. A batch has one step, one part of a checkpoint, or any number of moves.
 const (
-	controlVersion = 1
-	// dedupVersion is the newest version. Steps and checkpoints are written in this version once the partition has got a record with
-	// the header relay.dedup.id, which asks for deduplication.
-	dedupVersion = 2
+	// controlVersion is the version of steps and checkpoints. Stored logs also have version 1, which is the same without the
+	// operations of the deduplication window.
+	controlVersion = 2
+	moveVersion    = 1
 )
 
 // controlKey has the form of Kafka's keys of control records: an int16 version (0), and an int16 type (18258, "GR" in ASCII).
 var controlKey = []byte{0, 0, 0x47, 0x52}
 
-// receiptsKey names the header of a step or checkpoint that has the operations of state.Receipts. A broker that does not know
-// receipts ignores it, so they need no version of their own.
+// receiptsKey names the header of a step or checkpoint that has the operations of state.Receipts.
 var receiptsKey = []byte("r")
 
 type controlKind byte
@@ -57,8 +56,8 @@ type control struct {
 	receipts   []byte // those of state.Receipts
 }
 
-func (c control) appendTo(dst []byte, version byte) []byte {
-	dst = append(dst, version, byte(c.kind))
+func (c control) appendTo(dst []byte) []byte {
+	dst = append(dst, controlVersion, byte(c.kind))
 	dst = binary.AppendVarint(dst, c.checkpoint)
 	return append(dst, c.operations...)
 }
@@ -77,7 +76,7 @@ func controlKindOf(b record.Batch) (kind controlKind, rest []byte, err error) {
 	switch {
 	case !ok || !bytes.Equal(r.Key, controlKey):
 		return 0, nil, nil
-	case len(r.Value) > 0 && r.Value[0] > dedupVersion: // byte 0 is the version
+	case len(r.Value) > 0 && r.Value[0] > controlVersion: // byte 0 is the version
 		return 0, nil, fmt.Errorf("version %d at offset %d: %w", r.Value[0], b.BaseOffset(), ErrNewerFormat)
 	case len(r.Value) < 2 || r.Value[1] == 0 || controlKind(r.Value[1]) > kindMove: // byte 1 is the kind
 		return 0, nil, fmt.Errorf("offset %d: %w", b.BaseOffset(), state.ErrMalformed)
@@ -89,7 +88,7 @@ func controlKindOf(b record.Batch) (kind controlKind, rest []byte, err error) {
 func hasMoves(b record.Batch) bool {
 	var r record.Record
 	_, ok := r.Decode(b.Payload())
-	return ok && bytes.Equal(r.Key, controlKey) && bytes.HasPrefix(r.Value, []byte{controlVersion, byte(kindMove)})
+	return ok && bytes.Equal(r.Key, controlKey) && bytes.HasPrefix(r.Value, []byte{moveVersion, byte(kindMove)})
 }
 
 // parseControl returns the step or the part of a checkpoint in a batch. ok is false for other batches.
@@ -121,7 +120,7 @@ func parseControl(b record.Batch) (c control, ok bool, err error) {
 const moveOverhead = 128
 
 func appendMove(dst []byte, m *message) []byte {
-	dst = append(dst, controlVersion, byte(kindMove))
+	dst = append(dst, moveVersion, byte(kindMove))
 	dst = binary.AppendVarint(dst, m.sourceOffset)
 	dst = binary.AppendVarint(dst, m.appendMS)
 	dst = append(dst, byte(m.codec))

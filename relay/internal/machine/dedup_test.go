@@ -150,22 +150,6 @@ func TestIDsOutliveTheirRecords(t *testing.T) {
 	}
 }
 
-func TestOnlyIDsNeedVersion2(t *testing.T) {
-	w := newWorld(t, "dedup.window.ms=1000")
-	for _, test := range []struct {
-		m       msg
-		version byte
-	}{{plain("", "no id"), 1}, {withID("timer", "a", "relay.delay.ms=700"), 2}, {withID("id", "b"), 2}} {
-		w.produce(test.m)
-		w.pass(500)
-		w.load()
-		var r record.Record
-		if r.Decode(w.log.batches[len(w.log.batches)-1].Payload()); r.Value[0] != test.version {
-			t.Errorf("the step after %q has version %d", test.m.value, r.Value[0])
-		}
-	}
-}
-
 func BenchmarkLoadIDs(b *testing.B) {
 	for _, ids := range []int{1_000_000, 10_000_000} {
 		b.Run(strconv.Itoa(ids), func(b *testing.B) {

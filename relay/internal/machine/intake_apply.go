@@ -49,11 +49,6 @@ func (in *intake) apply(next *incoming, batchBytes int, nowMS int64) error {
 		in.dedup.routeOrDrop(m, h, m.appendMS)
 		return nil
 	}
-	if h.DedupID != nil {
-		// An older version of Gracchus, without deduplication, would misread this pending record. Marking the deduplication
-		// window as used makes the relay store its state in a newer format.
-		in.state.Window.MarkUsed()
-	}
 	slot := in.state.Records.Add(r)
 	in.planMove(m, slot, batchBytes) // a record of a large batch is written again, so that it is cheap to read later
 	return nil

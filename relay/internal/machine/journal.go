@@ -107,12 +107,8 @@ func (j *journal) saveAfterDelay(nowMS int64, e *Effects) error {
 
 // appendControl appends a step or a part of a checkpoint, and returns its offset.
 func (j *journal) appendControl(c control, nowMS int64) (int64, error) {
-	version := byte(controlVersion)
-	if j.state.Window.WasUsed() { // only a partition that has used deduplication needs the newer format
-		version = dedupVersion
-	}
 	c.checkpoint = j.checkpointOffset
-	value := c.appendTo(j.value[:0], version)
+	value := c.appendTo(j.value[:0])
 	if len(c.receipts) > 0 {
 		j.addRecord(value, nowMS, record.Header{Key: receiptsKey, Value: c.receipts})
 	} else {

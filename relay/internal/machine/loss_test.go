@@ -261,7 +261,7 @@ func TestRecordThatWasCompactedAwayDoesNotEndUpLast(t *testing.T) {
 	w.want("out", "other", "old", "new", "old", "new")
 }
 
-// Brokers without receipts replay only the values of the control records.
+// Receipts are in a header, so they change neither the version nor the number of records.
 func TestReceiptsKeepTheStoredVersion(t *testing.T) {
 	w := newWorld(t)
 	w.passOn("a", "b")
@@ -269,7 +269,7 @@ func TestReceiptsKeepTheStoredVersion(t *testing.T) {
 	for _, b := range w.log.batches {
 		var r record.Record
 		r.Decode(b.Payload())
-		if b.IsControl() && (r.Value[0] != controlVersion || b.Count() != 1) {
+		if b.IsControl() && (r.Value[0] != 2 || b.Count() != 1) {
 			t.Errorf("the batch at %d has version %d and %d records", b.BaseOffset(), r.Value[0], b.Count())
 		}
 	}

@@ -434,7 +434,7 @@ func TestLostStepsLoseNoLaterRecord(t *testing.T) {
 func TestNewerFormatPauses(t *testing.T) {
 	w := newWorld(t)
 	b := record.NewBuilder().SetControl()
-	b.Append(0, controlKey, []byte{dedupVersion + 1, 99})
+	b.Append(0, controlKey, []byte{controlVersion + 1, 99})
 	batch, err := b.Build()
 	w.must(err)
 	w.append(batch)

@@ -48,7 +48,7 @@ func (s *State) CheckpointHead(maxBytes int) iter.Seq[[]byte] {
 			}
 			e.openBatch(q, q.Open) // the batch that is under way to the target, if any
 		}
-		if s.Window.WasUsed() {
+		if s.Window.wasUsed() {
 			// The deduplication ids are numbered. The head has only the range of their numbers, and later parts have the ids.
 			e.op(opSetWindowBounds, s.Window.first, s.Window.next)
 		}

@@ -36,8 +36,7 @@ const (
 	opPopQueued  // removes the first records: queue, count
 	opMoveQueued // says that a record's bytes were written again: queue, index, location
 
-	// These operations change the deduplication window, which has the recent deduplication ids, numbered consecutively. They need
-	// version 2 of the control records.
+	// These operations change the deduplication window, which has the recent deduplication ids, numbered consecutively.
 	opSetWindowBounds // sets its bounds: number of the first id, number of the next id
 	opAddDedupID      // adds an id: number, time, 24 bytes of a hash
 	opForgetDedupIDs  // drops the oldest ids: number of the first id that stays

@@ -160,3 +160,21 @@ func TestCutOffOperationsAreRefused(t *testing.T) {
 		t.Errorf("%d of %d cuts are refused", refused, len(ops))
 	}
 }
+
+// A stored log may set the bounds of an empty window in a step, so that the numbers of its ids begin at 1.
+func TestStoredBoundsOfAnEmptyWindow(t *testing.T) {
+	id := DedupIDOf([]byte("a"))
+	var stored encoder
+	stored.op(opSetWindowBounds, 1, 1)
+	stored.addDedupID(1, windowEntry{id: id, timeMS: 5})
+	s := New(0)
+	if err := s.Replay(stored.take()); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Window.Index(); err != nil {
+		t.Fatal(err)
+	}
+	if !s.Window.Has(id, 0, 10) {
+		t.Error("the window lacks the id")
+	}
+}

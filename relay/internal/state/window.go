@@ -35,19 +35,8 @@ type windowEntry struct {
 // Len returns the number of ids.
 func (w *Window) Len() int { return int(w.next - w.first) }
 
-// WasUsed reports whether Add or MarkUsed was ever called. If so, the partition's state is stored in a newer format,
-// because releases without deduplication would misread it.
-func (w *Window) WasUsed() bool { return w.next > 0 }
-
-// MarkUsed makes WasUsed true without adding an id, for later leaders too, by letting the numbers begin at 1 instead of 0.
-// The relay calls it when it holds back a record with an id, which a release without deduplication would misread.
-func (w *Window) MarkUsed() {
-	if !w.WasUsed() {
-		w.first = 1
-		w.next = 1
-		w.ops.op(opSetWindowBounds, w.first, w.next)
-	}
-}
+// wasUsed reports whether the numbers have left 0.
+func (w *Window) wasUsed() bool { return w.next > 0 }
 
 // FirstTimeMS returns the time of the id that was added first, which Forget removes first. The window must not be empty.
 func (w *Window) FirstTimeMS() int64 { return w.at(w.first).timeMS }

@@ -19,7 +19,7 @@ func (e *encoder) addDedupID(number int64, entry windowEntry) {
 func (w *Window) replay(kind byte, d *decoder) {
 	switch kind {
 	case opSetWindowBounds: // sets the range of numbers; it is valid only before the window has had any id
-		if w.WasUsed() {
+		if w.wasUsed() {
 			d.bad = true
 		}
 		if d.bad {
