@@ -69,7 +69,6 @@ func addFeatures(t *testing.T, running, stopped map[string]znode) {
 	for name, level := range levels {
 		ranges[name] = map[string]any{"min_version": 0.0, "max_version": level}
 	}
-	ranges["failover.version"] = map[string]any{"min_version": 2.0, "max_version": 2.0} // it does not work beside level 1
 	registration["features"], features["gracchus"] = ranges, levels
 	registration["gracchus_metadata_parts"] = true
 	registration["gracchus_logs_in_doubt"] = true // the log directory is new, and might replace a lost one

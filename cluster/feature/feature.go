@@ -9,11 +9,11 @@ import "slices"
 // The names of the features.
 const (
 	ACL         = "acl.version"         // level 1: ACLs for networks (KIP-1276)
-	Failover    = "failover.version"    // level 2: brokers replace a broker that has failed; level 1 had other rules
+	Failover    = "failover.version"    // level 2: brokers replace a broker that has failed
 	Group       = "group.version"       // level 1: consumer groups (KIP-848)
 	Mirror      = "mirror.version"      // level 3: mirrors
-	Queue       = "queue.version"       // level 1: large states of share-partitions
-	Relay       = "relay.version"       // level 1: relay topics; level 2: they drop duplicates
+	Queue       = "queue.version"       // level 1: the job settings of queues, such as a pause
+	Relay       = "relay.version"       // level 2: relay topics
 	Share       = "share.version"       // level 1: share groups (KIP-932)
 	Streams     = "streams.version"     // level 1: streams groups (KIP-1071)
 	Transaction = "transaction.version" // level 2: transactions of version 2 (KIP-890)
@@ -26,16 +26,12 @@ const MirrorLevel int16 = 3
 type Range struct {
 	Name     string
 	Min, Max int16 // as ApiVersions announces them
-	// Oldest is for a feature whose early levels this release has dropped. For example, Failover can be off (Min is 0) or at level 2,
-	// but not at level 1, so its Oldest is 2. The broker registers the range from Oldest to Max in ZooKeeper. The feature is
-	// therefore off while any broker supports only lower levels.
-	Oldest int16
 }
 
 // table is sorted by name. Clients act on what brokers announce, so it must list only levels that are fully implemented.
 var table = []Range{
 	{Name: ACL, Min: 0, Max: 1},
-	{Name: Failover, Min: 0, Max: 2, Oldest: 2},
+	{Name: Failover, Min: 0, Max: 2},
 	{Name: Group, Min: 0, Max: 1},
 	{Name: Mirror, Min: 0, Max: MirrorLevel},
 	{Name: Queue, Min: 0, Max: 1},

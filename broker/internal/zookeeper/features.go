@@ -58,7 +58,7 @@ func newFeatures(zk *zkmeta.Client, brokerID int32, logger *slog.Logger) *Featur
 func SupportedFeatures() map[string]zkmeta.FeatureRange {
 	ranges := map[string]zkmeta.FeatureRange{}
 	for _, r := range feature.Supported() {
-		ranges[r.Name] = zkmeta.FeatureRange{Min: r.Oldest, Max: r.Max}
+		ranges[r.Name] = zkmeta.FeatureRange{Min: r.Min, Max: r.Max}
 	}
 	return ranges
 }

@@ -17,7 +17,7 @@ func (k Kind) Features() map[string]zkmeta.FeatureRange {
 	ranges := map[string]zkmeta.FeatureRange{}
 	if k == LikeGracchus {
 		for _, r := range feature.Supported() {
-			ranges[r.Name] = zkmeta.FeatureRange{Min: r.Oldest, Max: r.Max}
+			ranges[r.Name] = zkmeta.FeatureRange{Min: r.Min, Max: r.Max}
 		}
 	}
 	return ranges
