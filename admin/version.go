@@ -61,9 +61,8 @@ func HasFeature(versions *kmsg.ApiVersionsResponse, name string, level int16) bo
 // BrokerVersion returns the program and the version of a broker, such as "Kafka 3.9". It returns "" if the broker
 // does not tell. It needs DESCRIBE_CONFIGS on the cluster.
 func BrokerVersion(ctx context.Context, broker kmsg.Requestor, id int32) string {
-	// The request names three settings:
+	// The request names two settings:
 	//   - report.VersionName is the version of Gracchus.
-	//   - report.RestoreName identifies older releases of Gracchus, which do not report their version.
 	//   - In Kafka, the default of inter.broker.protocol.version is the release, such as "3.9-IV0". The synonyms include it.
 	const protocol = "inter.broker.protocol.version"
 	req := kmsg.NewPtrDescribeConfigsRequest()
@@ -71,7 +70,7 @@ func BrokerVersion(ctx context.Context, broker kmsg.Requestor, id int32) string 
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker,
 		ResourceName: strconv.Itoa(int(id)),
-		ConfigNames:  []string{report.VersionName, report.RestoreName, protocol},
+		ConfigNames:  []string{report.VersionName, protocol},
 	}}
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil || len(resp.Resources) != 1 || resp.Resources[0].ErrorCode != 0 {
@@ -83,9 +82,6 @@ func BrokerVersion(ctx context.Context, broker kmsg.Requestor, id int32) string 
 	}
 	if version := values[report.VersionName].Value; version != nil {
 		return "Gracchus " + *version
-	}
-	if _, ok := values[report.RestoreName]; ok {
-		return "Gracchus"
 	}
 	for _, synonym := range values[protocol].ConfigSynonyms {
 		if synonym.Source == kmsg.ConfigSourceDefaultConfig && synonym.Value != nil {

@@ -138,7 +138,7 @@ func (c creation) report(ctx context.Context, r kadm.CreateTopicResponse) error 
 	case r.Err != nil:
 		err := explain.For(r.Err, r.ErrMessage, "topic %s", r.Topic)
 		const flagForSettings = "--config"
-		return c.tiers.explain(ctx, c.cluster, err, flagForSettings) // adds advice if the broker has refused tiered storage
+		return c.tiers.explain(err, flagForSettings) // adds advice if the broker has refused tiered storage
 	}
 	fmt.Fprintf(out, "created topic %s%s\n", r.Topic, newtopic.SizeText(r))
 	// printRetention prints something only for a tiered topic.

@@ -18,7 +18,6 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
-	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -79,14 +78,14 @@ func (f *tierFlags) newTopicSettings(cmd *cobra.Command, configs []string) (map[
 
 // explain adds advice to err, if a broker has refused the settings of these flags. The argument configure is the flag or command
 // that the advice recommends for changing a setting of the topic, such as "--config".
-func (f *tierFlags) explain(ctx context.Context, cl connect.Cluster, err error, configure string) error {
+func (f *tierFlags) explain(err error, configure string) error {
 	if !f.tiered {
 		return err
 	}
 	var remedy string
 	switch {
 	case errors.Is(err, explain.ErrTieringOff):
-		remedy = "Start all brokers with gracchus.remote.url=s3://BUCKET/PREFIX, or with file:///PATH on one machine" + nameLacking(ctx, cl)
+		remedy = "Start all brokers with gracchus.remote.url=s3://BUCKET/PREFIX, or with file:///PATH on one machine"
 	case errors.Is(err, explain.ErrLocalRetention):
 		remedy = "The local retention must not be above the total one: lower --local-retention, or raise the total with " + configure +
 			" retention.ms=N (-1 is unlimited)"
@@ -96,20 +95,6 @@ func (f *tierFlags) explain(ctx context.Context, cl connect.Cluster, err error, 
 		return err
 	}
 	return &explain.Error{Text: strings.TrimSuffix(err.Error(), ".") + ". " + remedy, Err: err}
-}
-
-// nameLacking returns a sentence that lists the brokers without tiered storage, or "" if all or none lack it. It asks the
-// brokers itself, because a broker of an earlier release does not name them in its refusal.
-func nameLacking(ctx context.Context, cl connect.Cluster) string {
-	brokers, err := admin.Brokers(ctx, cl)
-	if err != nil {
-		return ""
-	}
-	ids := admin.BrokersWithoutTiering(ctx, cl, admin.BrokerIDs(brokers))
-	if len(ids) == 0 || len(ids) == len(brokers.Brokers) {
-		return ""
-	}
-	return ". Brokers that have it off, or need an upgrade first: " + text.Join(ids, ", ")
 }
 
 // alter switches tiered storage on for topics that exist.
@@ -140,7 +125,7 @@ func (f *tierFlags) alter(cmd *cobra.Command, c *connect.Flags, topics []string)
 			change := admin.ConfigChange{Resource: admin.TopicResource(name), Set: set}
 			state := change.StateForWarnings(ctx, cl.Client.Client)
 			if err := change.Resource.Alter(ctx, cl, set, nil); err != nil {
-				return f.explain(ctx, cl, err, configureCommand(name))
+				return f.explain(err, configureCommand(name))
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "topic %s is tiered\n", name)
 			for _, warning := range change.Review(state).Warnings {
