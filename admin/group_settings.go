@@ -17,7 +17,7 @@ import (
 )
 
 // GroupSettings reads and changes the settings of a group. The "job settings" of a queue, such as its pause, exist only in brokers with
-// the feature queue.version of Gracchus. In a cluster with several releases, GroupSettings asks a broker that knows them.
+// the feature queue.version of Gracchus. In a cluster that also has Kafka, GroupSettings asks a broker that knows them.
 type GroupSettings struct {
 	Group string
 
@@ -76,31 +76,23 @@ func (s *GroupSettings) AlterAndAwait(ctx context.Context, set []Property, remov
 
 func (s *GroupSettings) change(ctx context.Context, set []Property, remove []string, validateOnly bool) error {
 	resource := GroupResource(s.Group)
-	// common has the new values that every broker knows: all except the job settings.
-	common := slices.DeleteFunc(slices.Clone(set), func(p Property) bool { return groupconfig.IsJobSetting(p.Name) })
-	if !s.HasJobSettings {
-		// No broker would accept a job setting. A value that only turns such a setting off equals its default, so delete
-		// the setting instead. Any other value is an error.
-		for _, p := range set {
-			if groupconfig.TurnsOff(p.Name, p.Value) {
-				remove = append(slices.Clip(remove), p.Name)
-			} else if groupconfig.IsJobSetting(p.Name) {
-				return fmt.Errorf("%s: %s %w", resource, p.Name, ErrNoJobSettings)
-			}
-		}
-		return resource.alterOrValidate(ctx, s.Broker, common, remove, validateOnly)
+	if s.HasJobSettings {
+		return resource.alterOrValidate(ctx, s.Broker, set, remove, validateOnly)
 	}
-	// Let the older brokers validate the common settings first. These brokers allow narrower ranges, and once a value outside of
-	// the range is stored, they would silently use the nearest bound instead.
-	for _, id := range s.Older {
-		if len(common) == 0 {
-			break
-		}
-		if err := resource.Validate(ctx, s.client.Broker(int(id)), common, remove); err != nil {
-			return fmt.Errorf("broker %d, which has an earlier release: %w", id, err)
+	// Kafka 4 accepts no job setting. A value that only turns such a setting off equals its default, so delete the setting
+	// instead. Any other value is an error.
+	var common []Property
+	for _, p := range set {
+		switch {
+		case groupconfig.TurnsOff(p.Name, p.Value):
+			remove = append(slices.Clip(remove), p.Name)
+		case groupconfig.IsJobSetting(p.Name):
+			return fmt.Errorf("%s: %s %w", resource, p.Name, ErrNoJobSettings)
+		default:
+			common = append(common, p)
 		}
 	}
-	return resource.alterOrValidate(ctx, s.Broker, set, remove, validateOnly)
+	return resource.alterOrValidate(ctx, s.Broker, common, remove, validateOnly)
 }
 
 // ErrNoJobSettings means that no broker has the feature queue.version.

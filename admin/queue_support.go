@@ -17,8 +17,6 @@ import (
 type QueueSupport struct {
 	Broker         kmsg.Requestor // a broker that has these settings; if there is none, any broker
 	HasJobSettings bool           // some broker has them
-	// Older has the sorted ids of the brokers that have share groups without these settings.
-	Older []int32
 }
 
 // brokerPatience is how long to wait for each broker when all brokers are asked.
@@ -51,13 +49,9 @@ func FindQueueSupport(ctx context.Context, client *kgo.Client) (QueueSupport, er
 	asking.Wait()
 	isQueueFeature := func(f kmsg.ApiVersionsResponseSupportedFeature) bool { return f.Name == feature.Queue }
 	for i, versions := range all {
-		switch {
-		case versions == nil:
-		case slices.ContainsFunc(versions.SupportedFeatures, isQueueFeature):
+		if versions != nil && slices.ContainsFunc(versions.SupportedFeatures, isQueueFeature) {
 			support.Broker = client.Broker(int(ids[i]))
 			support.HasJobSettings = true
-		case Knows(versions, kmsg.ShareGroupHeartbeat, 1): // it has share groups (version 1 of that request), but not the feature
-			support.Older = append(support.Older, ids[i])
 		}
 	}
 	return support, nil

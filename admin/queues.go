@@ -35,7 +35,7 @@ func Queues(ctx context.Context, client *kgo.Client, groups []Group, patience ti
 	}
 	// Each stage needs the results of the earlier ones.
 	runStage(ctx, patience, r.readOffsets, r.readSettings)
-	runStage(ctx, patience, r.readTopics, r.readOlderBrokers)
+	runStage(ctx, patience, r.readTopics)
 	runStage(ctx, patience, r.readReports, r.readDeadLetterTopics, r.countDead)
 	runStage(ctx, patience, r.readEnds) // after the start offsets of the reports, or a busy queue would seem to be beyond the end
 	// If records were deleted from a log, the leader still reports them as ready for delivery until the queue's next fetch.

@@ -14,8 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report"
 )
 
-// readSettings reads the group settings of each queue. It asks the queue's coordinator, because another broker might run Kafka
-// or an earlier release, and not know group settings.
+// readSettings reads the group settings of each queue. It asks the queue's coordinator, because another broker might run Kafka 3.9,
+// and not know group settings.
 func (r *queueReader) readSettings(ctx context.Context) {
 	coordinated := map[int32][]string{}
 	for name, q := range r.queues {
@@ -44,27 +44,6 @@ func (r *queueReader) readSettingsAt(ctx context.Context, coordinator int32, nam
 			maps.DeleteFunc(q.Settings, func(name, _ string) bool { return !groupconfig.AppliesTo(ShareGroup, name) })
 			q.DeadLetterTopic = strings.TrimSpace(q.Settings[groupconfig.DeadLetterTopic])
 		}
-	}
-}
-
-// readOlderBrokers finds the brokers of an earlier release, which have share groups but ignore the newer settings for jobs. If
-// there are any, it also records which of these settings each queue uses, so that the user can be warned.
-func (r *queueReader) readOlderBrokers(ctx context.Context) {
-	support, err := FindQueueSupport(ctx, r.client)
-	if err != nil { // the result serves only a warning, so do without it
-		return
-	}
-	isMixed := support.HasJobSettings && len(support.Older) > 0 // some brokers know the newer settings, and others do not
-	if !isMixed {
-		return
-	}
-	// Ask support.Broker, which knows the newer settings, for all settings. The error is ignored: if the user is not allowed to
-	// see the settings, readSettings has already recorded that.
-	described, _ := report.Describe(ctx, support.Broker.Request, kmsg.ConfigResourceTypeGroupConfig,
-		slices.Collect(maps.Keys(r.queues)), nil)
-	for name, q := range r.queues {
-		q.OlderBrokers = support.Older
-		q.IgnoredSettings = groupconfig.JobSettings(valuesOf(described[name]))
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	replicaproduce "github.com/gracchus-mq/gracchus/replica/produce"
@@ -42,8 +41,6 @@ func (p *parts) buildShares(context.Context) (err error) {
 		// To test whether a record crashes a member, a broker gives the member only that record. It first sends a claim, which asks the
 		// other brokers to give the member no records for a while.
 		SendClaim: share.GroupClient{View: p.view, Sender: p.peers}.Claim,
-		// All brokers can store large states of share-partitions from level 1 of this feature on.
-		LargeStates: func() bool { return p.features.Finalized().Levels[feature.Queue] >= 1 },
 		// After a restore from a backup, deliveries wait until the operator has confirmed that the restored settings are right.
 		CheckHold: p.review.CheckQueues,
 		PrepareLetters: func(ctx context.Context, topic, source string) error {

@@ -31,9 +31,6 @@ type Config struct {
 	DescribeGroups func(ctx context.Context, groups []string) (map[string]sharestatus.Group, error)
 	// SendClaim sends a claim to brokers, and returns the result of each: [GroupClient.Claim].
 	SendClaim func(ctx context.Context, brokers []int32, group string, c sharestatus.Claim) map[int32]report.Result[sharestatus.Claimed]
-	// LargeStates reports whether all brokers can store the states of share-partitions with very many unfinished records
-	// (the feature queue.version). Optional; nil means true.
-	LargeStates func() bool
 	// CheckHold returns an error if no group may get the records of a topic yet, after a restore from a backup. Optional.
 	CheckHold func(ctx context.Context, topic string) error
 	// PrepareLetters checks, or creates, the dead letter topic for records that come from the topic named source.

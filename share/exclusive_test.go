@@ -148,7 +148,7 @@ func TestOneBrokerNeedsNoExtraDeliveryForALoneRecord(t *testing.T) {
 }
 
 func TestClaimsDoNotWaitForEver(t *testing.T) {
-	t.Run("an earlier release", func(t *testing.T) {
+	t.Run("a broker of Kafka", func(t *testing.T) {
 		bubble(t, func(f *fixture) {
 			f.loseAllDeliveries(2)
 			f.peer.answer(&claimResult{Err: report.ErrMissing})

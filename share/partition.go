@@ -107,13 +107,6 @@ func (p *partition) closeErr() error {
 // back from one event to the next.
 func (p *partition) input() machine.Input {
 	in := machine.Input{Now: p.manager.now(), Rules: p.rules(), MemoryExceeded: p.manager.memory.isStateTooLarge(p.bytes)}
-	// With back-offs or an order by key, many records can wait, which makes the stored state large. Older brokers cannot store
-	// such a state, so it must stay small until all brokers are upgraded.
-	mayHaveLargeState := len(in.Rules.Backoff) > 0 || in.Rules.OrderByKey
-	if mayHaveLargeState && p.cfg.LargeStates != nil {
-		brokersStoreLargeStates := p.cfg.LargeStates()
-		in.KeepStateSmall = !brokersStoreLargeStates
-	}
 	log, err := p.leadership.Log()
 	if err != nil {
 		in.LogErr = err
@@ -213,8 +206,6 @@ var limitWarnings = map[sharestatus.Limit]string{
 		"because it has no memory for more; raise gracchus.share.memory.bytes",
 	sharestatus.LimitCoordinator: "a queue delivers no new records until earlier ones are done, " +
 		"because its share coordinator has no room for more; raise gracchus.share.state.memory.bytes",
-	sharestatus.LimitFeature: "a queue delivers no new records, because share.partition.max.record.locks records wait; " +
-		"more can wait once all brokers have the feature queue.version",
 }
 
 // send sends a request to the share coordinator. The result comes as a later event.

@@ -39,10 +39,7 @@ func (m *Manager) checkUnattended() {
 		p.sweeper.startExpiry()
 	}
 	names := m.cfg.GroupsWith(dependsOnTime)
-	// During an upgrade, an old broker may not answer DescribeGroups. cfg.LargeStates also serves as the test for the end of the
-	// upgrade: it returns true once all brokers have the feature queue.version.
-	hasOldBrokers := m.cfg.LargeStates != nil && !m.cfg.LargeStates()
-	if len(names) == 0 || hasOldBrokers {
+	if len(names) == 0 {
 		return
 	}
 	groups, _ := m.cfg.DescribeGroups(m.ctx, names) // for the topics that each group reads

@@ -40,10 +40,6 @@ var (
 		"Retention or DeleteRecords has removed unfinished records. The count includes transaction markers and aborted records. "+
 			"After workers have passed them, the warning stays for a day, or until the leader drops the queue's counters.",
 		"Send the missing jobs again. Start more workers, or raise the topic's retention.")
-	CheckQueueIgnoredSettings = queueChecks.add("queue-ignored-settings", eitherLevel,
-		"A broker lacks the feature `queue.version`, and ignores settings of a queue. "+
-			"It is a failure if it leads one of the queue's partitions.",
-		"Upgrade the broker. If the queue must keep its order, its time to live or a pause, stop its workers until then.")
 	CheckQueuePaused = queueChecks.add("queue-paused", onlyWarning,
 		"A queue is paused.",
 		"Run `gracchus group resume`.")

@@ -27,7 +27,6 @@ func TestHoldups(t *testing.T) {
 		"window":          {report{Limit: sharestatus.LimitWindow, OldestLock: held(2 * time.Minute)}, "queue-limit", "offsets behind"},
 		"memory":          {report{Limit: sharestatus.LimitMemory}, "queue-limit", "their memory"},
 		"coordinator":     {report{Limit: sharestatus.LimitCoordinator}, "queue-limit", "share coordinator"},
-		"feature":         {report{Limit: sharestatus.LimitFeature}, "queue-limit", "queue.version"},
 		"batch":           {report{Limit: sharestatus.LimitBatch}, "queue-limit", "keys of a batch"},
 		"later limit":     {report{Limit: "new\x1b"}, "queue-limit", `"new\x1b"`},
 		"long job":        {report{OldestLock: held(90 * time.Minute)}, "queue-long-job", "offset 7 of jobs-1 for 90 minutes"},

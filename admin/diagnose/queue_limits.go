@@ -29,7 +29,7 @@ func limitProblems(q *Queue, now time.Time) (problems []Problem) {
 	}
 	for _, limit := range slices.Sorted(maps.Keys(limited)) {
 		advice, known := limitAdvice[limit]
-		if !known { // the brokers run a later release than this program
+		if !known { // the brokers run another release than this program
 			advice.cause = fmt.Sprintf("the leader has reached the limit %q", limit)
 			advice.do = "Run doctor of the brokers' release, which knows this limit."
 		}
@@ -55,8 +55,6 @@ var limitAdvice = map[sharestatus.Limit]struct{ cause, do string }{
 		"Let the workers finish the waiting jobs, or raise gracchus.share.memory.bytes."},
 	sharestatus.LimitCoordinator: {"the share coordinator has no room for a larger state",
 		"Let the workers finish the waiting jobs, or raise gracchus.share.state.memory.bytes."},
-	sharestatus.LimitFeature: {"waiting jobs count as locks while a broker lacks the feature queue.version",
-		"Upgrade all brokers."},
 	sharestatus.LimitBatch: {"the broker cannot read the keys of a batch, and delivers its records one at a time",
 		"Wait until the workers have passed the batch, and let the producers send smaller batches."},
 }

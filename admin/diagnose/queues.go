@@ -31,10 +31,6 @@ type Queue struct {
 	Partitions  []QueuePartition  // sorted
 	Settings    map[string]string // nil if they are unknown
 
-	// OlderBrokers run an earlier release that lacks the feature queue.version. They ignore the settings that need this feature.
-	OlderBrokers    []int32
-	IgnoredSettings []string // the queue's settings that OlderBrokers ignore
-
 	DeadLetterTopic         string // "" if there is none
 	DeadLetterTopicMissing  bool
 	DeadLetterTopicDisabled bool // its settings do not allow dead letters
@@ -106,7 +102,6 @@ func Queues(queues []Queue) []Problem {
 	for i := range queues {
 		q := &queues[i]
 		problems = append(problems, deadLetterProblems(q)...)
-		problems = append(problems, ignoredSettingProblems(q)...)
 		problems = append(problems, WeakLetterTopic(q)...)
 		problems = append(problems, lossProblems(q, time.Now())...)
 		problems = append(problems, Holdups(q, time.Now())...)

@@ -91,7 +91,7 @@ func (g *GroupConfigs) CheckDeadLetterTarget(ctx context.Context, topic string) 
 	return nil
 }
 
-// checkQueueFeature refuses to turn on a setting of queues while a live broker is too old for it, and would ignore it. It reads
+// checkQueueFeature refuses to turn on a setting of queues while a live broker lacks them, as Kafka does. It reads
 // the features from the brokers' registrations, because the znode /feature is updated only later.
 func (g *GroupConfigs) checkQueueFeature(ctx context.Context, before, after map[string]string) error {
 	// JobSettings returns the settings that are turned on and need feature.Queue. Only the changed ones are checked.

@@ -29,7 +29,7 @@ func SettingsOf(s Settings, memoryBytes int64) Settings {
 	return s
 }
 
-// Config is what a Coordinator needs. LargeStates and Logger are optional.
+// Config is what a Coordinator needs. Logger is optional.
 type Config struct {
 	Settings
 	Loads int // how many partitions are loaded at a time
@@ -37,10 +37,7 @@ type Config struct {
 	PartitionsOf func(ctx context.Context, topic string) (int32, error)
 	// TopicIDs reads the ids of all topics from ZooKeeper.
 	TopicIDs func(ctx context.Context) (map[protocol.TopicID]bool, error)
-	// LargeStates reports whether all brokers have the feature queue.version. Only then is the state of a share-partition allowed
-	// more than legacySizeLimit ranges of offsets. nil means true.
-	LargeStates func() bool
-	Logger      *slog.Logger
+	Logger   *slog.Logger
 }
 
 // Coordinator is the share coordinator. It stores the delivery states of share-partitions in those partitions of

@@ -197,9 +197,9 @@ func TestLargeStateIsReadAndDrained(t *testing.T) {
 			t.Fatal("the state has changed, or is full")
 		}
 
-		l.clients[0].local.limits.brokersAreUpgraded = func() bool { return false }
+		l.clients[0].local.limits.maxBatches = 40_000
 		if !check(c) {
-			t.Error("the state is not full without the feature")
+			t.Error("the state is not full above the size limit")
 		}
 		l.is("new records", <-beginWrite(c, keyOf(0), NoOffset, accepted(700_000, 700_000)), kerr.CoordinatorNotAvailable)
 		l.write(c, keyOf(0), NoOffset, accepted(10, 599_999))
@@ -286,38 +286,12 @@ func TestLeaderLearnsThatMemoryIsShort(t *testing.T) {
 	}
 }
 
-// While a broker lacks large states, the largest state fits into one record, and no record is a part.
-func TestNoPartsWithoutTheFeature(t *testing.T) {
-	race.SkipSequential(t)
-	bubble(t, func(l *lab) {
-		c := l.clients[0]
-		c.local.limits.brokersAreUpgraded = func() bool { return false }
-		l.open(c, keyOf(0))
-		l.write(c, keyOf(0), 0, everyTenth(0, 10_000)...)
-		l.write(c, keyOf(0), 1, everyTenth(10_000, 10_000)...)
-		l.log.Refuse(kerr.NotEnoughReplicas)
-		written := beginWrite(c, keyOf(0), 1, everyTenth(0, 5000)...)
-		synctest.Wait()
-		l.log.Refuse(nil)
-		l.is("write after a snapshot", <-written, nil)
-		l.write(c, keyOf(0), 2, everyTenth(20_000, 5000)...)
-		_, before := l.bounds()
-		for range 10 {
-			l.write(c, keyOf(0), 2, everyTenth(0, 5000)...)
-		}
-		time.Sleep(time.Hour)
-		if _, after := l.bounds(); after != before+10 {
-			t.Errorf("10 writes have made %d records", after-before)
-		}
-	})
-}
-
-func TestLeaderWithoutPagesGetsTheFirstBatches(t *testing.T) {
+func TestReadWithoutPagesIsBounded(t *testing.T) {
 	m, all := newMachine(keyOf(0), limitsOf(Config{})), everyTenth(0, 50_000)
 	m.applyLoggedUpdate(Update{Batches: all})
 	var fx effects
-	if m.respond(&Request{Op: OpRead}, &fx); !slices.Equal(fx.Actions[0].result.Batches, all[:2*legacySizeLimit]) {
-		t.Error("the leader has got other batches")
+	if m.respond(&Request{Op: OpRead}, &fx); !slices.Equal(fx.Actions[0].result.Batches, all[:80_000]) {
+		t.Error("the reader has got other batches")
 	}
 }
 

@@ -9,11 +9,8 @@ import "slices"
 const (
 	// These are sizes of a state, counted in batches.
 
-	sizeLimit = 40_000_000
-	// legacySizeLimit applies instead while some broker runs an older release, without the feature queue.version.
-	legacySizeLimit = 40_000
-	// legacyReadLimit is the most that a leader with such a release accepts in a read.
-	legacyReadLimit = 2 * legacySizeLimit
+	// unpagedReadLimit bounds the response to a read that asks for no pages.
+	unpagedReadLimit = 80_000
 	// A state may reach guaranteedSize even if the memory is used up.
 	guaranteedSize = 16
 	// A state up to smallSize is not full until the memory is nearly used up.
@@ -23,8 +20,8 @@ const (
 // limits has the limits that all state machines of a coordinator share.
 type limits struct {
 	updatesPerSnapshot int
-	reserveBytes       int         // when less memory than this is left, states begin to count as full; see isFull
-	brokersAreUpgraded func() bool // reports whether all brokers have the feature queue.version
+	reserveBytes       int // when less memory than this is left, states begin to count as full; see isFull
+	maxBatches         int // the size limit
 
 	packAbove      int // a state with more batches is kept in memory in a compact encoding
 	splitAbove     int // a state with more batches has its snapshots written in several parts
@@ -35,42 +32,23 @@ type limits struct {
 }
 
 func limitsOf(cfg Config) *limits {
-	l := &limits{
+	return &limits{
 		updatesPerSnapshot: int(cfg.UpdatesPerSnapshot),
 		reserveBytes:       int(cfg.MemoryBytes / 4),
-		brokersAreUpgraded: cfg.LargeStates,
+		maxBatches:         40_000_000,
 		packAbove:          8192,
 		splitAbove:         16_384,
 		batchesPerPart:     4096,
 		firstPageBytes:     8 << 10,
 		pageBytes:          1 << 20,
 	}
-	if l.brokersAreUpgraded == nil {
-		l.brokersAreUpgraded = func() bool { return true }
-	}
-	return l
 }
 
 // fits reports whether this many batches are within the size limit.
-func (l *limits) fits(batches int) bool {
-	if batches <= legacySizeLimit {
-		return true
-	}
-	return batches <= sizeLimit && l.brokersAreUpgraded()
-}
+func (l *limits) fits(batches int) bool { return batches <= l.maxBatches }
 
-// isLarge reports whether the state has too many batches for a snapshot in one record. It then needs a snapshot in parts, which can be
-// written only when all brokers are upgraded, because an older one cannot read parts.
-func (m *machine) isLarge() bool {
-	switch n := m.batches.count; {
-	case n <= m.limits.splitAbove:
-		return false
-	case n <= legacySizeLimit: // one record still serves as long as parts cannot be written
-		return m.limits.brokersAreUpgraded()
-	default:
-		return true
-	}
-}
+// isLarge reports whether the state has too many batches for a snapshot in one record. It then needs a snapshot in parts.
+func (m *machine) isLarge() bool { return m.batches.count > m.limits.splitAbove }
 
 // isFull reports whether the leader should deliver no new records. As the memory runs out, the larger states become full first:
 // those above smallSize when only reserveBytes are left, and those above guaranteedSize when only a quarter of that is left.

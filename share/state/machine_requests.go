@@ -141,11 +141,10 @@ func (m *machine) addBatches(r *Request, result *Result) {
 	case r.paged && isLong: // r.paged means that the leader accepts pages
 		result.pages = []page{m.batches.pageFrom(0, m.limits.firstPageBytes)}
 	default:
-		// The list is short, or the leader has an older release that knows no pages. Such a release accepts at most legacyReadLimit
-		// batches, and treats the records beyond them as available.
-		result.Batches = make([]Batch, 0, min(m.batches.count, legacyReadLimit))
+		// The list is short, or the reader is not Gracchus, whose leaders always ask for pages.
+		result.Batches = make([]Batch, 0, min(m.batches.count, unpagedReadLimit))
 		for b := range m.batches.all() {
-			if len(result.Batches) == legacyReadLimit {
+			if len(result.Batches) == unpagedReadLimit {
 				break
 			}
 			result.Batches = append(result.Batches, b)

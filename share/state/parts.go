@@ -49,10 +49,9 @@ type snapshotProgress struct {
 	loadsBatchesFromParts bool
 }
 
-// planParts plans a snapshot of a large state, unless one is under way. While some broker runs an older release without
-// support for large states, planParts plans nothing, and the log keeps all updates instead.
+// planParts plans a snapshot of a large state, unless one is under way.
 func (m *machine) planParts(reason snapshotReason) {
-	if m.unfinishedSnapshot == nil && m.limits.brokersAreUpgraded() {
+	if m.unfinishedSnapshot == nil {
 		m.unfinishedSnapshot = &snapshotProgress{reason: reason}
 	}
 }

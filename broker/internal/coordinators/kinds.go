@@ -12,7 +12,6 @@ import (
 	"log/slog"
 	"strconv"
 
-	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
@@ -115,12 +114,9 @@ var kinds = []Kind{{
 		}}
 	},
 	build: func(s *Set, d Deps, log coordinator.Log, logger *slog.Logger) (_ coordinator.Service, err error) {
-		// A state with very many ranges of offsets is allowed only once all brokers have the feature queue.version.
-		allowsLargeStates := func() bool { return d.Features().Levels[feature.Queue] >= 1 }
 		s.ShareState, err = state.New(state.Config{
 			Settings:     state.SettingsOf(d.GroupLimits.State, d.Sizes.ShareStateBytes()),
 			Loads:        d.Sizes.SpareCores(),
-			LargeStates:  allowsLargeStates,
 			PartitionsOf: d.PartitionsOf,
 			TopicIDs:     d.TopicIDs,
 			Logger:       logger,

@@ -80,9 +80,6 @@ const (
 	LimitMemory Limit = "memory"
 	// LimitCoordinator means that the share coordinator has no room for a larger state.
 	LimitCoordinator Limit = "coordinator"
-	// LimitFeature means that share.partition.max.record.locks records are waiting. Waiting records count towards that limit only
-	// while some broker is too old for the feature queue.version.
-	LimitFeature Limit = "feature"
 	// LimitBatch means that the group keeps the order of each key, and the broker cannot read the keys of a batch. To be safe, it
 	// delivers the batch's records one at a time, after all earlier ones.
 	LimitBatch Limit = "batch"

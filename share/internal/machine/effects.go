@@ -18,7 +18,6 @@ type Input struct {
 	LogErr           error       // the leadership has ended, and the offsets are unknown
 	MemoryExceeded   bool        // the share-partition has reached its limit of the broker's memory
 	AwaitsDownload   bool        // the next records are still being downloaded from tiered storage
-	KeepStateSmall   bool        // the share coordinator may run an older release, which stores only small states
 }
 
 // Effects is what the caller must do after an event. F identifies a fetch, and A the acknowledgements of one request.

@@ -36,7 +36,6 @@ func (m *Machine[F, A]) prepareFetch(in Input) (end int64, err error) {
 	if in.Rules.Paused || m.orderChanged(in) { // if the order by key was turned on or off, the queue must be loaded again first
 		return nothingToFetch, nil
 	}
-	m.queue.KeepStateSmall = in.KeepStateSmall // an older coordinator stores only small states, which lowers the queue's limits
 	return m.fetchableEnd(in), nil
 }
 

@@ -13,8 +13,7 @@ func (m *Machine[F, A]) KeysWanted(wantedKeys int64, in Input) Lookup {
 		return lookup
 	}
 	m.followLogStart(in)
-	m.queue.KeepStateSmall = in.KeepStateSmall
-	from, ok := m.queue.Keys().NextKeyOffset(in.LogEnd, in.Rules)
+	from, ok := m.queue.Keys().NextKeyOffset(in.LogEnd)
 	lookup.KeysFrom = from
 	isAtPartialBatch := m.partialBatch == partialBatch{from, in.LogEnd}
 	lookup.NeedsKeys = ok && !isAtPartialBatch && m.queue.ReadAhead() < wantedKeys

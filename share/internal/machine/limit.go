@@ -80,15 +80,14 @@ func (m *Machine[F, A]) blockingLimit(in Input) sharestatus.Limit {
 	return queueLimit
 }
 
-// reportLimit asks for a log line if a limit has left a fetch without records. It does so only for a lack of memory, and for
-// LimitFeature, which caps the number of waiting records until all brokers are upgraded. The other limits are normal: for example, any
-// busy queue reaches its limit on locked records.
+// reportLimit asks for a log line if a limit has left a fetch without records. It does so only for a lack of memory. The other
+// limits are normal: for example, any busy queue reaches its limit on locked records.
 func (m *Machine[F, A]) reportLimit(in Input) {
 	if in.Now < m.limits.logAfter || m.queue.End() >= in.LogEnd {
 		return
 	}
 	switch reachedLimit := m.blockingLimit(in); reachedLimit {
-	case sharestatus.LimitMemory, sharestatus.LimitCoordinator, sharestatus.LimitFeature:
+	case sharestatus.LimitMemory, sharestatus.LimitCoordinator:
 		m.effects.Limit = reachedLimit
 		m.limits.logAfter = in.Now + LimitLogInterval
 	}

@@ -25,9 +25,6 @@ func (m *Machine[F, A]) Report(in Input) (r Report, ok bool) {
 	}
 	m.followLogStart(in)
 	m.queue.Expire(in.Rules, in.Now)
-	// Bring this flag of the queue up to date too, because the Limit in the report depends on it. While it is set, the queue has
-	// lower limits, so that a share coordinator of an older release can store its state.
-	m.queue.KeepStateSmall = in.KeepStateSmall
 	origin := m.origin() // the queue's times are durations since this wall-clock time
 	neverDelivered := m.queue.Gaps.Between(m.queue.End(), in.LogEnd)
 	n := m.queue.Counts()

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/testkit/randomwalk"
-	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
@@ -131,16 +130,13 @@ func TestNewLeaderKeepsDueTimes(t *testing.T) {
 	}
 }
 
-func TestWaitingRecordsAreLocksWhileStatesMustBeSmall(t *testing.T) {
+func TestWaitingRecordsAreNoLocks(t *testing.T) {
 	s := newScript(t, 1000)
 	s.rules.Backoff, s.rules.MaxRecordLocks = []time.Duration{time.Hour}, 100
-	s.KeepStateSmall = true
 	s.fetch(1, 500, "0-99×1")
 	s.ack(1, 0, 99, Release)
-	s.fetch(1, 500, "")
-	if limit := s.Limit(&s.rules); limit != sharestatus.LimitFeature {
+	if limit := s.Limit(&s.rules); limit != "" {
 		t.Errorf("the limit is %q", limit)
 	}
-	s.KeepStateSmall = false
 	s.fetch(1, 500, "100-199×1")
 }

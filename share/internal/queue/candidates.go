@@ -78,7 +78,7 @@ func (q *Queue) selectOrdered(result Candidates, limits Limits, rules *Rules) Ca
 	if !mayAddNew {
 		return result
 	}
-	from, canReadKeys := q.Keys().NextKeyOffset(limits.UpTo, rules)
+	from, canReadKeys := q.Keys().NextKeyOffset(limits.UpTo)
 	// If very many records already wait for earlier ones with their keys, read more keys only for a fetch that would be empty.
 	wantsKeys := selected == 0 || !q.order.hasReadFarAhead()
 	if canReadKeys && wantsKeys { // the selected records stay available, so the caller's next call selects them again
@@ -135,7 +135,7 @@ func (q *Queue) NextFetchOffset(upTo int64, rules *Rules) (offset int64, ok bool
 		}
 	}
 	if q.Ordered() {
-		return q.Keys().NextKeyOffset(upTo, rules) // the first offset whose key must still be read
+		return q.Keys().NextKeyOffset(upTo) // the first offset whose key must still be read
 	}
 	return q.end, q.end < upTo && q.roomForNew(rules) > 0
 }

@@ -27,7 +27,7 @@ func (q *Queue) Oldest(upTo int64, rules *Rules) Candidates {
 	if q.Ordered() {
 		// Read no more keys while very many records already wait for earlier ones with their keys.
 		if len(candidates) == 0 && !q.order.hasReadFarAhead() {
-			if from, canReadKeys := q.Keys().NextKeyOffset(upTo, rules); canReadKeys {
+			if from, canReadKeys := q.Keys().NextKeyOffset(upTo); canReadKeys {
 				return Candidates{NeedsKeys: true, KeysFrom: from}
 			}
 		}

@@ -30,7 +30,7 @@ type KeyRun struct {
 
 // NextKeyOffset returns the offset from which the caller should read the next keys. ok is false if that offset is not below upTo, if the
 // queue cannot take keys now, or if it is not ordered.
-func (k Keys) NextKeyOffset(upTo int64, rules *Rules) (offset int64, ok bool) {
+func (k Keys) NextKeyOffset(upTo int64) (offset int64, ok bool) {
 	q := k.q
 	o := q.order
 	if o == nil {
@@ -43,8 +43,7 @@ func (k Keys) NextKeyOffset(upTo int64, rules *Rules) (offset int64, ok bool) {
 	if len(o.awaitingKeys) > 0 {
 		return o.awaitingKeys[0].First, o.awaitingKeys[0].First < upTo
 	}
-	// New records make the stored state larger, so take them only while the share coordinator can store more.
-	return q.end, q.end < upTo && !q.stateIsFull(rules)
+	return q.end, q.end < upTo
 }
 
 // AddKeys adds keys from the offset of NextKeyOffset on. The runs must be sorted, and must leave out no offset. The queue

@@ -24,9 +24,6 @@ const Never = time.Duration(math.MaxInt64)
 // offsets, and any offset that it does not list is done. So the memory depends on the number of unfinished records, not on end-start.
 type Queue struct {
 	Counters Counters
-	// KeepStateSmall means that the share coordinator may run an older release, which stores only small states. To keep the state
-	// small, waiting records then count towards the limit of locks, share.partition.max.record.locks.
-	KeepStateSmall bool
 	// Gaps has offsets that are known to have no records. They count towards no limit and in no report.
 	Gaps record.Gaps
 

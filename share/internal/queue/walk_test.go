@@ -392,7 +392,6 @@ func (w *walk) newLeader() {
 		w.rules.OrderByKey = !w.rules.OrderByKey
 	}
 	w.q = New(loaded, &w.rules, w.now, origin)
-	w.q.KeepStateSmall = w.Rand.IntN(4) == 0
 	w.underWay, w.marked = nil, nil
 	w.marks = [walkRecords]bool{}
 	w.sessions += Holder(len(w.held))

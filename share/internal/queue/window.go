@@ -9,30 +9,11 @@ import "github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 //   - An ordered queue counts only the locks in use.
 //   - By Kafka's rule, each offset of the "window" from q.start to q.end counts as a lock, even that of a finished record.
 //   - Any other queue counts the locks in use, and reserves one for each record that is available for another delivery.
-//
-// q.KeepStateSmall is set while a share coordinator may run an older release, which can store only few waiting records. The same limit
-// then also bounds their number.
 
 // usedLocks returns the number of records that members hold (acquired), or whose dead letters are not written yet (archiving).
 func (q *Queue) usedLocks() int64 { return q.countByPhase[acquired] + q.countByPhase[archiving] }
 
 func (q *Queue) freeLocks(rules *Rules) int64 { return int64(rules.MaxRecordLocks) - q.usedLocks() }
-
-// waitingOrBlocked returns the number of records that wait for a retry, or are blocked by an earlier record with their key. Those
-// that wait for a retry are counted in two places: in the phase waiting until the share coordinator knows of the wait, and in
-// q.backlog afterwards.
-func (q *Queue) waitingOrBlocked() int64 {
-	n := q.countByPhase[waiting] + q.backlog.records
-	if q.order != nil {
-		n += q.order.index.blockedCount
-	}
-	return n
-}
-
-// stateIsFull reports whether the share coordinator could not store more waiting records.
-func (q *Queue) stateIsFull(rules *Rules) bool {
-	return q.KeepStateSmall && q.waitingOrBlocked() >= int64(rules.MaxRecordLocks)
-}
 
 // locksWholeWindow reports whether Kafka's rule applies. With that rule, one record that stays unfinished for long stops the partition.
 // So it does not apply to a group with back-offs, or to a job queue, which uses extensions such as a prefetch. It is also suspended
@@ -52,9 +33,6 @@ func (q *Queue) roomForNew(rules *Rules) int64 {
 		return int64(rules.MaxRecordLocks) - q.Gaps.Between(q.start, q.end)
 	}
 	reserved := q.countByPhase[available] // these records will be delivered again, and need locks then
-	if q.KeepStateSmall {                 // the share coordinator can store only few waiting records, so they count too
-		reserved += q.waitingOrBlocked()
-	}
 	return q.freeLocks(rules) - reserved
 }
 
@@ -62,7 +40,7 @@ func (q *Queue) roomForNew(rules *Rules) int64 {
 // has other records to deliver first.
 func (q *Queue) Limit(rules *Rules) sharestatus.Limit {
 	hasDueRecords := q.countByPhase[available] > 0 || q.backlog.nextDue() <= q.now
-	takesNewRecords := q.roomForNew(rules) > 0 && !q.stateIsFull(rules)
+	takesNewRecords := q.roomForNew(rules) > 0
 	switch {
 	case q.freeLocks(rules) <= 0:
 		return sharestatus.LimitLocks
@@ -70,11 +48,8 @@ func (q *Queue) Limit(rules *Rules) sharestatus.Limit {
 		return sharestatus.LimitBatch // a batch cannot be decoded, so its keys are unknown, and it must be delivered on its own
 	case hasDueRecords || takesNewRecords:
 		return ""
-	case q.order == nil && q.locksWholeWindow(rules):
-		return sharestatus.LimitWindow // the start offset is too far behind
 	default:
-		// Locks are free, none is reserved for an available record, and Kafka's rule does not apply. That leaves only the bound of
-		// q.KeepStateSmall, which lasts until all brokers have the feature queue.version.
-		return sharestatus.LimitFeature
+		// Locks are free, and none is reserved for an available record. That leaves Kafka's rule: the start offset is too far behind.
+		return sharestatus.LimitWindow
 	}
 }
