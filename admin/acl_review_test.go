@@ -110,7 +110,7 @@ func TestReviewFindsLockouts(t *testing.T) {
 		{"Kafka, perhaps open", Authorizer{Policy: acl.Policy{AllowUnlisted: true}}, "", mine, "", NoLockout, []string{"can lock out the brokers and you", "; if allow"}},
 		{"Kafka, closed", Authorizer{}, brokers + mine, "", brokers + mine, NoLockout, []string{"ClusterAction on the cluster from", "if that is you"}},
 		{"the brokers' network", closed, brokers + mine, network, brokers, NoLockout, []string{"from User:b1, User:b2"}},
-		{"the brokers' network, beside an older broker", mixed, brokers, network, brokers, ReversibleLockout, []string{out, "broker 2 did not announce"}},
+		{"the brokers' network, beside Kafka", mixed, brokers, network, brokers, ReversibleLockout, []string{out, "broker 2 did not announce"}},
 		{"a Deny for a network", closed, brokers + mine, "deny User:* ClusterAction cluster 192.0.2.2/31", "", ReversibleLockout, []string{"User:b2 loses"}},
 		{"a Deny for another network", closed, brokers + mine, "deny User:* All cluster 10.0.0.0/8", "", NoLockout, nil},
 		{"a Deny for all of IPv4 on Kafka", Authorizer{}, mine, "deny User:me Alter cluster 0.0.0.0/0", "", NoLockout, []string{"if that is you", "write * for both"}},

@@ -21,7 +21,7 @@ const AllowEveryone = "allow.everyone.if.no.acl.found"
 // Authorizer has what the review of an ACL change needs besides the ACLs: the authorizer's settings, and the principals of the user
 // and of the brokers.
 type Authorizer struct {
-	// HasPolicyAndAuthor is true if a broker has reported Policy and Author. Kafka and earlier releases of Gracchus do not report them.
+	// HasPolicyAndAuthor is true if a broker has reported Policy and Author. Kafka does not report them.
 	// Policy is then a guess: it has no super users, and its AllowUnlisted is the result of MayAllowEveryone.
 	HasPolicyAndAuthor bool
 	Policy             acl.Policy          // the super users, and allow.everyone.if.no.acl.found (AllowUnlisted)

@@ -49,7 +49,7 @@ func (r Resource) CheckSupport(ctx context.Context, cl kmsg.Requestor) error {
 		return err
 	}
 	if !known {
-		return errors.New("these brokers have no settings for groups; that needs a current release of Gracchus, or Kafka 4")
+		return errors.New("these brokers have no settings for groups; that needs Gracchus or Kafka 4")
 	}
 	return nil
 }

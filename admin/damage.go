@@ -21,7 +21,7 @@ import (
 
 var (
 	errBrokerDown  = errors.New("it is not running")
-	errCannotScrub = errors.New("brokers of Kafka and of earlier Gracchus releases neither scrub nor report damage")
+	errCannotScrub = errors.New("brokers of Kafka neither scrub nor report damage")
 )
 
 // refusalError is a broker's reason for not carrying out a query.
@@ -30,7 +30,7 @@ type refusalError string
 func (e refusalError) Error() string { return string(e) }
 
 // AskDamage sends a query to one broker. It returns kerr.ClusterAuthorizationFailed if the user may not give the command, and
-// ErrNoReports if the broker is of Kafka or of an earlier release.
+// ErrNoReports if the broker runs Kafka.
 func AskDamage(ctx context.Context, client *kgo.Client, broker int32, q replicastatus.DamageQuery) (replicastatus.DamageList, error) {
 	id := strconv.Itoa(int(broker))
 	send := client.Broker(int(broker)).Request

@@ -40,8 +40,8 @@ func PlanDamageSkip(ctx context.Context, client *kgo.Client, tp protocol.TopicPa
 	}
 	list, err := AskDamage(ctx, client, leader, replicastatus.DamageQuery{Topic: tp.Topic})
 	if errors.Is(err, ErrNoReports) {
-		return nil, fmt.Errorf("broker %d leads %v, and brokers of Kafka and of earlier Gracchus releases cannot skip damage: "+
-			"upgrade it, or make another replica the leader", leader, tp)
+		return nil, fmt.Errorf("broker %d leads %v, and brokers of Kafka cannot skip damage: "+
+			"run Gracchus on it, or make another replica the leader", leader, tp)
 	}
 	if err != nil {
 		return nil, err

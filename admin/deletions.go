@@ -15,7 +15,7 @@ import (
 )
 
 // A deleted topic leaves the metadata at once, but its name stays taken until all its brokers have deleted their replicas. Only the
-// controller knows these deletions. The functions of this file return ErrNoReports if the controller runs Kafka or an earlier release.
+// controller knows these deletions. The functions of this file return ErrNoReports if the controller runs Kafka.
 
 // Deletions asks the controller which topics are being deleted.
 func Deletions(ctx context.Context, client *kgo.Client, controller int32) ([]replicastatus.Deletion, error) {

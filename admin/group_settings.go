@@ -96,7 +96,7 @@ func (s *GroupSettings) change(ctx context.Context, set []Property, remove []str
 }
 
 // ErrNoJobSettings means that no broker has the feature queue.version.
-var ErrNoJobSettings = errors.New("needs a current release of Gracchus on every broker (the feature " + feature.Queue + ")")
+var ErrNoJobSettings = errors.New("needs Gracchus on every broker (the feature " + feature.Queue + ")")
 
 // Await waits until each broker shows a change, or ctx ends. A Gracchus broker that shows a setting has also applied it.
 // The error names the brokers that have not shown it.

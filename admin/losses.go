@@ -20,7 +20,7 @@ import (
 var ErrLossesChanged = errors.New("nothing was acknowledged, because the reports are not those with this id")
 
 // LossReports asks for the reports about lost records. Brokers keep such a report until the operator acknowledges it. Each broker of
-// Gracchus knows them all. The methods return ErrNoReports if all brokers are of Kafka or of earlier releases.
+// Gracchus knows them all. The methods return ErrNoReports if all brokers run Kafka.
 type LossReports struct {
 	Client   *kgo.Client
 	Brokers  []int32       // are asked in this order, until one responds

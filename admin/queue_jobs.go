@@ -36,7 +36,7 @@ func AskJobs(
 		got := report.Ask[sharestatus.Jobs](ctx, send, kmsg.ConfigResourceTypeGroupConfig, q.Name(), group)[group]
 		switch {
 		case errors.Is(got.Err, report.ErrMissing), errors.Is(got.Err, kerr.InvalidRequest): // the broker lacks this report
-			return none, fmt.Errorf("broker %d cannot list jobs; it needs a newer release of Gracchus", leader)
+			return none, fmt.Errorf("broker %d cannot list jobs: only brokers of Gracchus can", leader)
 		case got.Err != nil:
 			return got.Report, got.Err
 		case got.Report.Unavailable == "":

@@ -23,7 +23,7 @@ import (
 
 // Why a broker's report, or a part of it, is missing.
 var (
-	ErrNoReports   = errors.New("brokers of Kafka and of earlier Gracchus releases do not report this")
+	ErrNoReports   = errors.New("brokers of Kafka do not report this")
 	ErrNoHistory   = errors.New("a broker keeps a history only while its HTTP port (metrics.listener) is open")
 	ErrOtherBroker = errors.New("another broker responds at the address")
 	ErrHiddenTopic = errors.New("this needs the DESCRIBE right on all topics of the group")

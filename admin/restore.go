@@ -15,7 +15,7 @@ import (
 // decisions. This file only reads the reports.
 
 // RestoreProblems asks the broker with this id for the open decisions in the whole cluster. known is false if there is no report.
-// err is then nil if the broker does not have this report, because it is Apache Kafka or an earlier release.
+// err is then nil if the broker does not have this report, because it is Apache Kafka.
 func RestoreProblems(ctx context.Context, broker kmsg.Requestor, id int32) (problems []diagnose.Problem, known bool, err error) {
 	name := strconv.Itoa(int(id))
 	reports := report.Ask[[]diagnose.Problem](ctx, broker.Request, kmsg.ConfigResourceTypeBroker, report.RestoreName, name)

@@ -108,7 +108,7 @@ func replicationFactors(metadata *kmsg.MetadataResponse, adding map[topicPartiti
 	return factors
 }
 
-// checkBrokers compares the brokers' stores. Kafka and older releases give no reports (ErrNoReports). For such a broker,
+// checkBrokers compares the brokers' stores. Kafka gives no reports (ErrNoReports). For such a broker,
 // it reads the setting that turns tiering on, and the store remains unchecked.
 func (f *TierFindings) checkBrokers(ctx context.Context, client *kgo.Client, reports []Reported[diagnose.Findings]) {
 	const what = "the remote store of"

@@ -29,7 +29,7 @@ const WaitsPatience = 1500 * time.Millisecond
 // partition, but that leader serves no clients.
 type Waits map[protocol.TopicPartition]replicastatus.Wait
 
-// AskWaits asks brokers which partitions wait. Kafka and earlier releases of Gracchus report none. If a broker fails, AskWaits
+// AskWaits asks brokers which partitions wait. Kafka reports none. If a broker fails, AskWaits
 // returns the waits of the other brokers, and an error.
 func AskWaits(ctx context.Context, client *kgo.Client, brokers []int32, patience time.Duration) (Waits, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)

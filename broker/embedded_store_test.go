@@ -53,7 +53,7 @@ func TestOrderOfLogDirs(t *testing.T) {
 		stores("a")
 	}
 
-	// Earlier releases looked only in the first directory, and left an empty store there.
+	// Stored data may have an empty store in the first directory.
 	leaveEmpty(t, store("b"))
 	if got, err := start("b", "a"); got != want {
 		t.Errorf("with an empty store beside it: cluster %q, %v; want %q", got, err, want)

@@ -26,7 +26,7 @@ func (p *parts) openAudit(context.Context) (err error) {
 	p.audit, err = audit.Open(audit.Config{
 		File:     cfg.AuditFile,
 		MaxBytes: cfg.AuditMaxBytes,
-		// Without an authorizer and console actions, earlier releases did not open the file. So a wrong path must not stop an upgrade.
+		// Without an authorizer and console actions, the file gets only changes, which can go to the log instead.
 		IsFileOptional: !cfg.Enabled && !p.cfg.Web.ConsoleActions,
 		Allowed:        cfg.AuditAllowed,
 		BrokerLog:      p.levels.Logger(authorizerLogger),

@@ -141,7 +141,7 @@ func TestWarningsForUsersAndQuotas(t *testing.T) {
 	})
 }
 
-// An earlier release or Kafka 3.9 has stored the ACL.
+// Kafka 3.9 has stored the ACL.
 func TestDoctorFindsMalformedNetwork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := useBroker(t, "authorizer.class.name="+aclAuthorizer)

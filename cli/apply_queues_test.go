@@ -31,7 +31,7 @@ func TestApplyRaisesTheDeliveryLimit(t *testing.T) {
 	})
 }
 
-// Earlier releases stored the waits of a file without a limit. Such a queue, its file and its export must go on matching.
+// A stored queue may have waits without a limit. Such a queue, its file and its export must go on matching.
 func TestApplyKeepsAQueueWithoutALimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		useBroker(t, quickGroups...)
@@ -66,7 +66,7 @@ func TestQueuesKeepALongerLockOfTheBrokers(t *testing.T) {
 		for _, queue := range []string{"q", "other"} {
 			wantParts(t, succeedLine(t, "", "group config --all "+queue).out, "share.record.lock.duration.ms 600000")
 		}
-		succeedLine(t, "", "group config q --lock 5m") // as an earlier release has stored it
+		succeedLine(t, "", "group config q --lock 5m") // a stored queue may have a shorter lock than a new one
 		applyFile(t, retryingQueue(1, ""), 0, "is as the file says", "--check")
 		wantParts(t, succeedLine(t, "", "apply --export").out, "share.record.lock.duration.ms: 300000")
 	})

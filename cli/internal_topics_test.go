@@ -191,8 +191,8 @@ func TestAfterGrowingNoBrokerCommitsAlone(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it grows four clusters")
 	}
-	// Earlier releases left min.insync.replicas=1 after "topic alter --replication-factor".
-	growAsEarlierReleases := func(c *growingCluster) {
+	// Kafka's tools add replicas, and leave min.insync.replicas=1.
+	growOnlyReplicas := func(c *growingCluster) {
 		c.says("", "topic alter --replication-factor 3 --execute "+strings.Join(coordinatorsTopics, " "))
 		mustRun(c.t, "config", "alter", "topic", protocol.ConsumerOffsetsTopic, "--delete-config", "min.insync.replicas")
 		for _, topic := range coordinatorsTopics[1:] {
@@ -214,12 +214,12 @@ func TestAfterGrowingNoBrokerCommitsAlone(t *testing.T) {
 			c.expectTopics("2/1 2/1 2/1")
 			c.says("", "topic alter --replication-factor 3 --execute "+strings.Join(coordinatorsTopics, " "))
 		}, true},
-		"with an earlier release, and mended": {func(c *growingCluster) {
-			growAsEarlierReleases(c)
+		"only the replicas, and mended": {func(c *growingCluster) {
+			growOnlyReplicas(c)
 			c.expectDoctor(true)
 			c.says("", replicateInternalTopics)
 		}, true},
-		"with an earlier release, and not mended": {growAsEarlierReleases, false},
+		"only the replicas, and not mended": {growOnlyReplicas, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -292,7 +292,6 @@ func TestGrowingKeepsTheOperatorsChoices(t *testing.T) {
 		for _, want := range []string{
 			"__consumer_offsets keeps min.insync.replicas=1, because it is set for this topic",
 			"__transaction_state will have min.insync.replicas=1, because a broker sets transaction.state.log.min.isr",
-			"If no broker sets it, finish the upgrade",
 			"__share_group_state will have only 1 replica, because a broker sets share.coordinator.state.topic.replication.factor",
 		} {
 			c.says(want, replicateInternalTopics)

@@ -19,7 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// startOldBroker returns the address of a proxy for broker 1. It offers only the requests of an old release.
+// startOldBroker returns the address of a proxy for broker 1. It offers only the requests of an old release of Kafka.
 func startOldBroker(t *testing.T, c *simulator.Cluster, release *kversion.Versions) string {
 	t.Helper()
 	l, err := c.Clients.Listen(newAddress())

@@ -42,7 +42,7 @@ func checkDirectories(dirs []string) (warnings []string, err error) {
 }
 
 // checkIgnoredLogDir refuses overrides that name both log.dirs and log.dir, if only log.dir has data. log.dirs wins, so the broker
-// would start without its topics. Earlier releases obeyed whichever came last.
+// would start without its topics.
 func checkIgnoredLogDir(overridden map[string]string) error {
 	dirs, hasDirs := overridden["log.dirs"]
 	ignored := overridden["log.dir"]

@@ -41,7 +41,7 @@ func TestGroupPropertiesMeanWhatTheTableSays(t *testing.T) {
 	}
 }
 
-// Kafka 3.9 or an earlier release of Gracchus started with these lines.
+// Kafka 3.9 starts with these lines.
 func TestOldGroupPropertiesStillStart(t *testing.T) {
 	b, report := parseGroups(t,
 		"group.consumer.assignors=org.apache.kafka.coordinator.group.assignor.RangeAssignor,com.example.Mine",

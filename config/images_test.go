@@ -168,7 +168,7 @@ func TestDefaultsOfTheImages(t *testing.T) {
 		"Bitnami's old names":        {image{env: "KAFKA_LOGS_DIRS=/a\nKAFKA_BROKER_ID_COMMAND=echo $((3+4))"}, "7 /a :9092 localhost:9092 1"},
 		"Bitnami's flags":            {image{env: "KAFKA_EXTRA_FLAGS=--override=log.dirs=/a"}, "1 /a :9092 localhost:9092 1"},
 		"a volume for settings only": {image{volumes: []string{"/bitnami/kafka/config"}}, "1 " + data + " :9092 localhost:9092 1"},
-		"data of an earlier release": {image{volumes: []string{"/bitnami"}, files: map[string]string{data + "/meta.properties": meta}}, "-1 " + data + " :9092 localhost:9092 1"},
+		"data in the default folder": {image{volumes: []string{"/bitnami"}, files: map[string]string{data + "/meta.properties": meta}}, "-1 " + data + " :9092 localhost:9092 1"},
 		"Bitnami's file": {image{env: bitnamiZooKeeper, files: map[string]string{"/bitnami/kafka/config/server.properties": "log.dirs=/a\nbroker.id=4\nzookeeper.connect=zookeeper:2181"}},
 			"4 /a :9092 :9092 3"},
 		"Apache": {image{volumes: []string{"/tmp/kraft-combined-logs"}}, "1 /tmp/kraft-combined-logs :9092 localhost:9092 1"},

@@ -30,7 +30,7 @@ func TestBrokerWithoutReports(t *testing.T) {
 		c := startCluster(t)
 		c.createTopic("orders", 1, nil)
 		c.options = []kgo.Opt{kgo.MaxVersions(kversion.V2_7_0())}
-		c.wants("/problems", "growing lag on broker 1. Brokers of Kafka and of earlier Gracchus releases do not report this", "No problem in what was checked")
+		c.wants("/problems", "growing lag on broker 1. Brokers of Kafka do not report this", "No problem in what was checked")
 		c.wants("/topic?name=orders", "The history of broker 1 is missing: brokers of Kafka")
 	})
 }

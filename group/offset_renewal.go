@@ -8,8 +8,8 @@ import (
 const largeWriteBytes = 128 << 10
 
 // renewOffsets commits the offsets of subscribed topics again once they are older than a quarter of
-// the retention. The reason is that Kafka 3.9 and earlier releases of Gracchus do not know consumer
-// groups and streams groups. If such a broker takes over, it expires each offset by its commit
+// the retention. The reason is that Kafka 3.9 does not know consumer groups and streams groups.
+// If such a broker takes over, it expires each offset by its commit
 // time, and the consumers of an idle topic would lose their position.
 //
 // An offset is skipped while it is "unstable": another commit of its partition is under way, or is in an open

@@ -8,5 +8,5 @@ const RelayClientID = "__gracchus_relay"
 // OversizeID marks a Produce request with [RelayClientID] whose batch may exceed max.message.bytes.
 // Brokers use it for a record that another topic has accepted and that has no other place to go, such
 // as a dead letter. The mark is sent in the field for the transactional id. The batch is not
-// transactional, so older brokers ignore that field.
+// transactional, so Kafka ignores that field.
 const OversizeID = "__gracchus_oversize"

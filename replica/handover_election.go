@@ -115,7 +115,7 @@ func (h *handOvers) pollLeader(ctx context.Context, leader int32, epochs leaderE
 	return len(epochs) == 0
 }
 
-// pollSuccessor is the leader's counterpart of pollLeader. A successor that runs Kafka or an earlier release leads at once, and
+// pollSuccessor is the leader's counterpart of pollLeader. A successor that runs Kafka leads at once, and
 // stops fetching. To avoid waiting in vain, pollSuccessor therefore also asks the successor whether it leads already.
 func (h *handOvers) pollSuccessor(ctx context.Context, successor int32, epochs leaderEpochs) bool {
 	// Keep only the partitions in which the successor still lacks records.

@@ -14,7 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// doubtsFileName is the file in each log directory that lists the doubts. Kafka and earlier releases ignore it.
+// doubtsFileName is the file in each log directory that lists the doubts. Kafka ignores it.
 const doubtsFileName = "gracchus-log-doubts.json"
 
 // savedDoubts is the JSON in that file.
@@ -29,7 +29,7 @@ type savedDoubts struct {
 	Rebooted map[string][]int32 `json:"rebooted,omitempty"` // the host has restarted without a clean stop
 	Short    map[string][]int32 `json:"short,omitempty"`    // the log ended below one of its checkpoints
 	Missing  map[string][]int32 `json:"missing,omitempty"`  // the log was gone
-	// Outdated lists the logs that were set back. They are in Short too, which earlier releases know.
+	// Outdated lists the logs that were set back. They are in Short too.
 	Outdated map[string][]int32 `json:"outdated,omitempty"`
 	// Limits has Evidence.Limit by topic and partition.
 	Limits map[string]map[int32]int64 `json:"limits,omitempty"`

@@ -266,7 +266,7 @@ func TestEvidenceAfterStart(t *testing.T) {
 	}{
 		{"a power failure", nil, nil, rebooted(10_010)},
 		{"no file, as after a crash of Kafka", func(m *vfstest.Mem) error { return m.Remove(limits) }, nil, rebooted(0)},
-		{"a release without limits", func(m *vfstest.Mem) error {
+		{"data from before format 15", func(m *vfstest.Mem) error {
 			must(t, m.Remove(limits))
 			return vfs.WriteFileAtomic(m, "/a/"+doubtsFileName, []byte(`{"version":1,"format":14,"lock":"1/a/.lock"}`))
 		}, nil, rebooted(replicastatus.NoLimit)},

@@ -100,7 +100,7 @@ func TestSetBackOutlastsCrashes(t *testing.T) {
 	var saved savedDoubts
 	must(t, json.Unmarshal([]byte(get(t, mem, "/a/"+doubtsFileName)), &saved))
 	if !slices.Equal(saved.Short["t"], []int32{0}) || len(saved.Rebooted) > 0 {
-		t.Errorf("an earlier release does not take the log for a short one: %+v", saved)
+		t.Errorf("the file does not list the log as a short one: %+v", saved)
 	}
 
 	s = loadedExpecting(t, mem, stored, "/a")

@@ -38,7 +38,7 @@ func (l *loader) Add(r coordinator.Record) error {
 		return err
 	}
 	if before := l.ids[string(id)]; before.version2 && !v.version2 && v.completes(&before) {
-		// An older broker has completed a version 2 transaction (KIP-890), and has dropped its tagged fields. Restore the version,
+		// Kafka 3.9 has completed a version 2 transaction (KIP-890), and has dropped its tagged fields. Restore the version,
 		// because the producer may still repeat its EndTxn of version 2.
 		v.setVersion2(true)
 	}

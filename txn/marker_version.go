@@ -9,8 +9,8 @@ import (
 // markerVersionsTag is a tagged field that Gracchus adds at the end of a WriteTxnMarkers request.
 // It has the TransactionVersion of each marker, one byte each.
 //
-// The tag is needed because our brokers send the request in API version 1, the newest that Kafka 3.9 and earlier releases of Gracchus
-// know. That API version has no field TransactionVersion. Those older brokers skip the tag. A marker whose TransactionVersion is
+// The tag is needed because our brokers send the request in API version 1, the newest that Kafka 3.9 knows.
+// That API version has no field TransactionVersion. Kafka skips the tag. A marker whose TransactionVersion is
 // missing or 0 counts as transaction version 1.
 //
 // In transaction version 2, a transaction usually ends with a new producer epoch. But the receiver cannot infer the version from the

@@ -16,8 +16,7 @@ const AdmissionsPath = "/gracchus_admissions"
 // records.
 type Admissions struct {
 	ControllerEpoch int32 // of the controller that wrote the znode
-	// Since is the controller epoch from which on every controller has updated the znode. Kafka's controllers, and those of earlier
-	// releases, do not update it.
+	// Since is the controller epoch from which on every controller has updated the znode. Kafka's controllers do not update it.
 	Since        int32
 	BrokerEpochs map[int32]int64 // by broker id; a broker epoch identifies one registration
 }

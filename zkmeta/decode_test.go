@@ -10,7 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// TestDecodeOlder reads nodes of older releases, and unusual nodes that Kafka's readers
+// TestDecodeOlder reads nodes of older releases of Kafka, and unusual nodes that Kafka's readers
 // accept.
 func TestDecodeOlder(t *testing.T) {
 	eq := func(name string, got any, err error, want any) {

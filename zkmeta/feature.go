@@ -20,7 +20,7 @@ type Feature struct {
 	// shuts down at once, so this broker never writes any.
 	Features map[string]int16
 	// Gracchus has the levels of Gracchus's own features that all registered brokers support. It is stored under the JSON key "gracchus",
-	// which Kafka 3.9 and older releases of Gracchus ignore.
+	// which Kafka 3.9 ignores.
 	Gracchus map[string]int16
 }
 

@@ -24,7 +24,7 @@ type PartitionState struct {
 	// recovered its log (KIP-704).
 	Recovering bool
 
-	// Kafka 3.9 and earlier releases of Gracchus ignore the following fields, and drop them when they write the state.
+	// Kafka 3.9 ignores the following fields, and drops them when it writes the state.
 
 	// AfterUnclean is set from an unclean election until all replicas are in sync. Until then, replicas outside the ISR may
 	// have committed records that the leader lacks.

@@ -28,7 +28,7 @@ func (f *Fenced) SetTopicAssignment(ctx context.Context, name string, assignment
 // that the caller knows. Those without Mzxid are read first. edit changes an assignment in
 // place, and returns false if there is nothing to write.
 //
-// Each write requires that the node's version has not changed, because tools and older brokers
+// Each write requires that the node's version has not changed, because tools and brokers of Kafka
 // write these nodes without asking the controller. If another client wrote in between,
 // EditTopics reads the node and calls edit again. Reads and writes are pipelined.
 //

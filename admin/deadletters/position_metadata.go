@@ -54,8 +54,7 @@ func (p *partitionRun) positionAfter(handledBelow int64, targetEnds ends) (posit
 }
 
 // encodeMetadata returns the metadata of a position. It is JSON with offsets by topic and partition. A filtered run takes the same
-// form, with its condition's name as the topic, and 0 as the partition. Earlier releases skip such an entry, because no topic has
-// that name.
+// form, with its condition's name as the topic, and 0 as the partition. No topic can have such a name.
 func encodeMetadata(targetEnds ends, runs filteredRuns) string {
 	entries := map[string]map[int32]int64{}
 	maps.Copy(entries, targetEnds)

@@ -104,7 +104,7 @@ func (p *planner) planRules() {
 	}
 	facts := p.cluster.ruleFacts
 	if len(facts.Enforcing) == 0 {
-		p.refuse(p.file.firstRuleLine(), "no broker of this cluster enforces rules for topics, which need a current release of Gracchus; "+
+		p.refuse(p.file.firstRuleLine(), "no broker of this cluster enforces rules for topics, which need Gracchus; "+
 			"remove %s and %s from the file", rulesKey, NamePatternKey)
 		return
 	}

@@ -153,7 +153,7 @@ var (
 	CheckIgnoredNetworkACLs = brokerChecks.add("ignored-network-acls", onlyWarning,
 		"ACLs name [networks](security.md#acls-for-networks), and a broker ignores them. There such a Deny stops nobody, "+
 			"and such an Allow lets nobody in. The check needs `Describe` on the cluster.",
-		"Upgrade or replace the broker. Until then, add ACLs for single addresses.")
+		"Run Gracchus on the broker. Until then, add ACLs for single addresses.")
 	CheckMalformedNetworkACLs = brokerChecks.add("malformed-network-acls", onlyWarning,
 		"Stored ACLs have a malformed network, such as `10.0.0.0/33`. They match no client. `check-migration` reports them too.",
 		"Add the correct ACLs, and remove these.")
@@ -170,7 +170,7 @@ var (
 		"Change the topics, or name them in the rule's `except`.")
 	CheckUnenforcedRules = ruleChecks.add("unenforced-rules", onlyWarning,
 		"The cluster has rules, and a running broker knows none, as with Kafka.",
-		"Replace or upgrade that broker, and rely on ACLs until then.")
+		"Run Gracchus on that broker, and rely on ACLs until then.")
 	CheckBrokenRule = ruleChecks.add("broken-rule", onlyWarning,
 		"A stored rule has a mistake, so it refuses all changes of its topics. `check-migration` reports it too.",
 		"Correct or remove it with `gracchus config alter broker --default`.")
@@ -258,8 +258,8 @@ var (
 		"`__remote_log_metadata` has a shorter `retention.ms` than a tiered topic, or any `retention.bytes`.",
 		"Set both to -1.")
 	CheckTieredOff = tieredChecks.add("tiered-off", eitherLevel,
-		"A broker has tiered storage off, or lacks it. It is a failure if the broker has a replica of a tiered topic.",
-		"Upgrade a broker that lacks it. Set `gracchus.remote.url`, or Kafka's settings for tiered storage, and restart the broker.")
+		"A broker has tiered storage off. It is a failure if the broker has a replica of a tiered topic.",
+		"Set `gracchus.remote.url`, or Kafka's settings for tiered storage, and restart the broker.")
 	CheckTieredDifferentStores = tieredChecks.add("tiered-different-stores", onlyWarning,
 		"Brokers name different buckets, prefixes, folders or endpoints. "+
 			"Brokers of Kafka, and endpoints from the environment, are not compared.",

@@ -104,7 +104,7 @@ var (
 		"Remove the cause that the message and the broker's log name. The broker goes on by itself.")
 	CheckRelayUnsupported = relayChecks.add("relay-unsupported", onlyFailure,
 		"A broker without relay topics, such as Kafka, leads relay partitions. It stores records and passes none on.",
-		"Upgrade the broker, or move the partitions.")
+		"Run Gracchus on the broker, or move the partitions.")
 	CheckRelayNoReport = relayChecks.add("relay-no-report", onlyWarning,
 		"A leader does not say what state its relay partitions have.",
 		"Look again in a moment. If the problem stays, read the broker's log.")

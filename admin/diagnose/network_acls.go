@@ -18,7 +18,7 @@ func IgnoredNetworkACLs(acls acl.NetworkReport, brokers []int32) []Problem {
 		Check: CheckIgnoredNetworkACLs,
 		What: fmt.Sprintf("%s no client on %s. There such a Deny stops nobody, and such an Allow lets nobody in.",
 			number(len(all), "ACL for a network matches", "ACLs for networks match"), BrokerNames(brokers)),
-		Do: "Upgrade or replace these brokers. Until then, add ACLs for single addresses.",
+		Do: "Run Gracchus on these brokers. Until then, add ACLs for single addresses.",
 	}.affecting(all)}
 }
 

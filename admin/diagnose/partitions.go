@@ -89,8 +89,7 @@ func (f *partitionFindings) problemOf(c partitionCause, n int) Problem {
 		problem.Do = fmt.Sprintf("Start the %v.", c.brokers) + ifDiskIsLost
 	}
 	if f.hasTieredPartition && (c.kind == leaderDown || c.kind == replicaDown) {
-		problem.Do += " The cluster has tiered topics, so a broker starts only with the settings for tiered storage, " +
-			"and in a release that has it."
+		problem.Do += " The cluster has tiered topics, so a broker starts only with the settings for tiered storage."
 	}
 	return problem
 }

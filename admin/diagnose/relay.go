@@ -67,8 +67,7 @@ func relayLeaders(topics []RelayTopic) []Problem {
 				Check: CheckRelayUnsupported,
 				What: fmt.Sprintf("Broker %d leads %s but does not support relay topics, so it stores their records and passes none on.",
 					c.leader, partitions),
-				Do: fmt.Sprintf("Run a current release of Gracchus on broker %d, or move these partitions to brokers that run one.",
-					c.leader),
+				Do: fmt.Sprintf("Run Gracchus on broker %d, or move these partitions to brokers that run it.", c.leader),
 			}
 		}
 		return Problem{

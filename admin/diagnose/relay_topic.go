@@ -50,7 +50,7 @@ type RelayPartition struct {
 // The values of RelayPartition.State for a partition without a report.
 const (
 	RelayNoLeader    = "no-leader"
-	RelayUnsupported = "unsupported" // the leader is a broker of Kafka or of an earlier release
+	RelayUnsupported = "unsupported" // the leader is a broker of Kafka
 	RelayNoReport    = "no-report"   // the leader does not respond, or has not begun to lead
 )
 

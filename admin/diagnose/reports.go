@@ -12,14 +12,13 @@ type Findings struct {
 	Own     []Problem `json:"own,omitempty"`     // problems of the broker's disks, certificates, open files and ZooKeeper
 	Restore []Problem `json:"restore,omitempty"` // what a restore from a backup has left open, in the whole cluster
 	Dirs    int       `json:"dirs,omitempty"`    // the number of the broker's log directories
-	// Scrubbed says when each log directory was last checked for damage. Earlier releases find no damage, and do not send it.
+	// Scrubbed says when each log directory was last checked for damage.
 	Scrubbed []replicastatus.Directory `json:"scrubbed,omitempty"`
 	// Store describes the broker's remote store. It is nil if tiered storage is off.
 	Store *RemoteStore `json:"store,omitempty"`
-	// Failover has the broker's broken links to other brokers, and the brokers that the cluster has evicted. Earlier releases
-	// neither send nor read this field.
+	// Failover has the broker's broken links to other brokers, and the brokers that the cluster has evicted.
 	Failover Failover `json:"failover,omitzero"`
-	// Logins has the other brokers at which this broker cannot authenticate. Earlier releases neither send nor read this field.
+	// Logins has the other brokers at which this broker cannot authenticate.
 	Logins FailedLogins `json:"failedLogins,omitempty"`
 
 	Growing []Group `json:"growing,omitempty"` // the groups that the broker coordinates and whose lag grows

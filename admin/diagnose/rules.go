@@ -41,7 +41,7 @@ func UnenforcedRules(brokers []int32) []Problem {
 		Check: CheckUnenforcedRules,
 		What: fmt.Sprintf("%s %s no rules for topics, so a client can break a rule or delete a protected topic through %s.",
 			b.subject(), b.either("enforces", "enforce"), b.either("it", "them")),
-		Do: fmt.Sprintf("Run a current release of Gracchus on %s, and rely on ACLs until then.", b),
+		Do: fmt.Sprintf("Run Gracchus on %s, and rely on ACLs until then.", b),
 	}}
 }
 

@@ -42,7 +42,7 @@ func (n SettingNames) hasGracchus() bool {
 }
 
 // MayBeMisspelt reports whether a name must be checked against the names that the brokers know. Kafka's settings need no check
-// if this release knows them. A name with ownPrefix is always checked, because a broker of an earlier release may lack it.
+// if this release knows them. A name with ownPrefix is always checked, because a broker of another release may lack it.
 func MayBeMisspelt(name string) bool {
 	if strings.HasPrefix(name, ownPrefix) {
 		return true

@@ -8,10 +8,10 @@ import (
 
 func TestRefusedReplicasAreNoFailedDisk(t *testing.T) {
 	for want, p := range map[string]Partition{
-		"Upgrade broker 2 if":      {Leader: 1, ISR: []int32{1}, Refused: []int32{2}},
-		"Upgrade brokers 1, 2 if":  {Leader: -1, ISR: []int32{1, 2}, Refused: []int32{1, 2}},
-		"Repair the disk":          {Leader: 1, ISR: []int32{1}},
-		"in a release that has it": {Leader: 1, ISR: []int32{1}, Replicas: []int32{1, 3}},
+		"and restart broker 2.":     {Leader: 1, ISR: []int32{1}, Refused: []int32{2}},
+		"and restart brokers 1, 2.": {Leader: -1, ISR: []int32{1, 2}, Refused: []int32{1, 2}},
+		"Repair the disk":           {Leader: 1, ISR: []int32{1}},
+		"only with the settings":    {Leader: 1, ISR: []int32{1}, Replicas: []int32{1, 3}},
 	} {
 		if p.Tiered, p.Offline = true, []int32{1, 2, 3}; p.Replicas == nil {
 			p.Replicas = []int32{1, 2}

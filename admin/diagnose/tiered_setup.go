@@ -106,12 +106,9 @@ func brokersWithoutTiering(brokers []TierBroker, topics []TieredTopic) []Problem
 	return []Problem{p.affecting(affected)}
 }
 
-// addTiering returns the advice for brokers without tiered storage. It also mentions an upgrade, because a release that lacks
-// tiered storage reports it as off.
+// addTiering returns the advice for brokers without tiered storage.
 func addTiering(b brokerList) string {
-	return fmt.Sprintf("Upgrade %v if %s release has no tiered storage. "+
-		"Set gracchus.remote.url, or Kafka's settings for tiered storage, to the cluster's store, and restart %v.",
-		b, b.either("its", "their"), b)
+	return fmt.Sprintf("Set gracchus.remote.url, or Kafka's settings for tiered storage, to the cluster's store, and restart %v.", b)
 }
 
 // TierMetadataReplicas finds tiered topics with more replicas than __remote_log_metadata. That topic lists the remote segments, so

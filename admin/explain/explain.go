@@ -70,7 +70,7 @@ func For(err error, message, format string, args ...any) error {
 	case cause == ErrFurtherRight: // the message names the missing right
 		sentence = resource + ": " + message
 	case cause == ErrNoRelaySupport:
-		sentence = resource + ": " + message + "; relay topics need a current release of Gracchus on every broker"
+		sentence = resource + ": " + message + "; relay topics need Gracchus on every broker"
 	case cause == ErrBeingDeleted:
 		sentence = resource + " is being deleted; its name is free when all its brokers have removed it, also those that are down now; " +
 			"gracchus doctor may name them"

@@ -104,7 +104,7 @@ func Clear(ctx context.Context, client *kgo.Client, ids ...string) ([]fault.Faul
 	return all, nil
 }
 
-// alter sends a change to a broker that allows faults. Kafka and earlier releases would store it as a setting.
+// alter sends a change to a broker that allows faults. Kafka would store it as a setting.
 func alter(ctx context.Context, client *kgo.Client, change admin.ConfigChange) error {
 	return retry(ctx, func() error {
 		s, err := takeSurvey(ctx, client)

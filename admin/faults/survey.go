@@ -64,7 +64,7 @@ func (s *survey) checkAllAllow() error {
 		return nil
 	}
 	return fmt.Errorf("faults are not allowed on %s; if this cluster is for tests, start each broker with %s=true, "+
-		"which Kafka and earlier releases ignore", diagnose.BrokerNames(s.forbidding), fault.EnableSetting)
+		"which Kafka ignores", diagnose.BrokerNames(s.forbidding), fault.EnableSetting)
 }
 
 // askBrokers returns an error if no broker responds.
@@ -93,7 +93,7 @@ func askBrokers(ctx context.Context, client *kgo.Client) (survey, error) {
 	return s, nil
 }
 
-// askBroker returns a broker's report. That of Kafka or of an earlier release is empty.
+// askBroker returns a broker's report. That of Kafka is empty.
 func askBroker(ctx context.Context, broker kmsg.Requestor) (fault.Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, brokerPatience)
 	defer cancel()

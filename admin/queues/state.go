@@ -53,7 +53,7 @@ func Find(ctx context.Context, client *kgo.Client, name string) (g admin.Group, 
 }
 
 // ErrUnsupported means that the brokers have no share groups.
-var ErrUnsupported = errors.New("queues need share groups: a current release of Gracchus, or Kafka 4.2, on every broker")
+var ErrUnsupported = errors.New("queues need share groups: Gracchus or Kafka 4.2 on every broker")
 
 func named(name string) admin.Group { return admin.Group{Name: name, Type: admin.ShareGroup} }
 

@@ -31,8 +31,8 @@ func (l *leavingDeletions) read(ctx context.Context, cl moves.Cluster, s *moves.
 	}
 	l.atStart, err = cl.Deletions(ctx)
 	if errors.Is(err, admin.ErrNoReports) {
-		output.Warn(l.notes, "the controller does not report the topics that are being deleted, because it is one of Kafka or of an "+
-			"earlier release. If the name of a deleted topic stays taken, start a broker with the removed id; its disks may be empty.")
+		output.Warn(l.notes, "the controller does not report the topics that are being deleted, because it runs Kafka. "+
+			"If the name of a deleted topic stays taken, start a broker with the removed id; its disks may be empty.")
 		return nil
 	}
 	if err != nil {

@@ -140,8 +140,7 @@ func planMinISR(
 
 func warnOfLimit(out io.Writer, topic, outcome, property string) {
 	output.Warn(out, fmt.Sprintf("topic %s will have %s, because a broker sets %s. To make the topic safer, "+
-		"raise or remove that property and restart the broker. If no broker sets it, finish the upgrade: a broker of an earlier release "+
-		"reports its own default as set. Then %s", topic, outcome, property, replicateAgain))
+		"raise or remove that property and restart the broker. Then %s", topic, outcome, property, replicateAgain))
 }
 
 const replicateAgain = "run gracchus cluster replicate-internal-topics --execute"

@@ -81,7 +81,7 @@ func runLosses(ctx context.Context, cmd *cobra.Command, c *connect.Flags, cl con
 	}
 	switch {
 	case errors.Is(err, admin.ErrNoReports):
-		return errors.New("no running broker keeps reports of losses: brokers of Kafka and of earlier Gracchus releases do not")
+		return errors.New("no running broker keeps reports of losses: brokers of Kafka do not")
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		return exit.Errorf(exit.Denied, "nothing was acknowledged: that needs the right Alter on the cluster")
 	case errors.Is(err, admin.ErrLossesChanged) && list.Total == 0:

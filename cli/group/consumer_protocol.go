@@ -25,7 +25,7 @@ func CheckConsumerProtocol(ctx context.Context, cl connect.Cluster, name string)
 	const heartbeatVersion = 1 // the version of Kafka 4
 	const featureLevel = 1     // this level of group.version enables the protocol in the whole cluster
 	if !admin.Knows(versions, kmsg.ConsumerGroupHeartbeat, heartbeatVersion) || !admin.HasFeature(versions, feature.Group, featureLevel) {
-		return errors.New("--group-protocol consumer needs a current release of Gracchus, or Kafka 4, on every broker; " +
+		return errors.New("--group-protocol consumer needs Gracchus or Kafka 4 on every broker; " +
 			"leave it out to use the classic protocol")
 	}
 	return nil

@@ -81,7 +81,7 @@ func (c *healthClient) askSafeToStop(ctx context.Context, requireSafe bool) (hea
 func (c *healthClient) consoleURL(ctx context.Context) (string, error) {
 	resp, body, err := c.get(ctx, "/url", "text/plain")
 	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%w: the socket says %s", errNoResponse, resp.Status) // an earlier release lacks this path
+		err = fmt.Errorf("%w: the socket says %s", errNoResponse, resp.Status)
 	}
 	return strings.TrimSpace(string(body)), err
 }

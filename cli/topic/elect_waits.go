@@ -34,13 +34,12 @@ func confirmUnclean(cmd *cobra.Command, c *connect.Flags, topics []string) error
 }
 
 // skippedWaits returns an error for each partition that still waits because the controller has skipped its unclean election.
-// A controller of Kafka or of an earlier release does not know about waits. It sees a leader, and so no need for an election.
+// A controller of Kafka does not know about waits. It sees a leader, and so no need for an election.
 func skippedWaits(waits admin.Waits, results kadm.ElectLeadersResults) (errs []error) {
 	for _, w := range waits.Sorted() {
 		r, listed := results[w.Topic][w.Partition]
 		if !listed || errors.Is(r.Err, kerr.ElectionNotNeeded) {
-			errs = append(errs, fmt.Errorf("partition %s-%d still waits, because the controller takes it for served, "+
-				"as Kafka and earlier releases do: "+
+			errs = append(errs, fmt.Errorf("partition %s-%d still waits, because the controller takes it for served, as Kafka does: "+
 				"set unclean.leader.election.enable=true on the topic until it serves", w.Topic, w.Partition))
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 const maxLoggedACLs = 20
 
-// logNetworks logs the ACLs whose host is a whole network. Kafka 3.9 and earlier releases store such ACLs without any effect, so the
+// logNetworks logs the ACLs whose host is a whole network. Kafka 3.9 stores such ACLs without any effect, so the
 // operator may not expect that they apply.
 func (s *Store) logNetworks() {
 	report := s.Snapshot().ReportNetworks()

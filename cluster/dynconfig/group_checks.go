@@ -112,7 +112,7 @@ func (g *GroupConfigs) checkQueueFeature(ctx context.Context, before, after map[
 	const needs = "For %s, every broker needs the feature " + feature.Queue + " 1"
 	switch {
 	case len(lacking) > 0:
-		return apierror.New(kerr.InvalidConfig, needs+". First replace or upgrade the brokers that lack it: %s.",
+		return apierror.New(kerr.InvalidConfig, needs+". First replace the brokers that lack it: %s.",
 			strings.Join(names, ", "), text.Join(lacking, ", "))
 	case len(unreadable) > 0:
 		return apierror.New(kerr.InvalidConfig, needs+", and the registration of one cannot be read.", strings.Join(names, ", "))

@@ -18,7 +18,7 @@ import (
 const limitTag = 10_000
 
 // RaiseLimits tells a broker that offsets up to these limits may have been committed. The result is true for the partitions for which the
-// broker has stored that, or never will: Kafka and earlier releases ignore the limits.
+// broker has stored that, or never will: Kafka ignores the limits.
 func RaiseLimits(
 	ctx context.Context, s peer.Sender, to peer.Target, limits map[protocol.TopicPartition]int64,
 ) (map[protocol.TopicPartition]bool, error) {

@@ -9,7 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// Log describes a replica's log for an election. Kafka and earlier releases of Gracchus send only the End.
+// Log describes a replica's log for an election. Kafka sends only the End.
 type Log struct {
 	End End
 	// Doubt says why the log may have lost records. It is Rebooted if the broker has sent only the End, because nothing then

@@ -2,7 +2,7 @@
 // replica has the most records, whether or not it is the leader.
 //
 // It first asks with OffsetForLeaderEpoch, to which Gracchus responds with the end offset and the epoch of the last record. Kafka
-// and earlier releases of Gracchus give no such answer. They are then asked with ListOffsets, which gives only the offset.
+// gives no such answer. It is then asked with ListOffsets, which gives only the offset.
 package logend
 
 import (
@@ -45,7 +45,7 @@ func (e End) Above(o End) bool {
 const AnyReplica int32 = -2
 
 // LastEpoch is a special epoch for an OffsetForLeaderEpoch request with AnyReplica. It asks for the epoch of the last record.
-// Kafka and earlier releases of Gracchus do not support it.
+// Kafka does not support it.
 const LastEpoch int32 = math.MaxInt32
 
 // Response is a broker's response for one replica. Err is a Kafka error. For example, a broker

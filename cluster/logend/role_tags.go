@@ -8,8 +8,7 @@ import (
 )
 
 // These tagged fields of a partition in a LeaderAndIsr request have what an elected replica needs to judge the logs. They carry the
-// fields Departures, Recovery and EarlierUnclean of zkmeta.PartitionState. Kafka and earlier releases ignore them. A later release may
-// append to them.
+// fields Departures, Recovery and EarlierUnclean of zkmeta.PartitionState. Kafka ignores them. A later release may append to them.
 const (
 	departuresTag     = 10_000
 	recoveryTag       = 10_001

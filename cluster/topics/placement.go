@@ -72,7 +72,6 @@ func place(brokers []brokerMetadata, partitions int32, replicas int, from placem
 		}
 	}
 	// Either all brokers must have a rack, or none. A mix of "no rack" and the rack named "" passes, because it makes only one key.
-	// A rolling upgrade has such a mix: earlier releases register an empty broker.rack as no rack.
 	if someHaveNoRack && len(racks) > 1 {
 		return nil, apierror.New(kerr.UnknownServerError, "Not all brokers have rack information for replica rack aware assignment.")
 	}

@@ -117,7 +117,7 @@ func TestRackWithAnEmptyName(t *testing.T) {
 		}
 	}
 	if _, err := place([]brokerMetadata{none, empty}, 1, 2, placementStart{}); err != nil {
-		t.Errorf("beside a broker of an earlier release: %v", err)
+		t.Errorf("no rack beside the empty name: %v", err)
 	}
 	if _, err := place([]brokerMetadata{none, empty, named}, 1, 2, placementStart{}); err == nil {
 		t.Error("a broker without a rack is accepted beside a named rack")

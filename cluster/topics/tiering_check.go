@@ -28,9 +28,9 @@ import (
 // tieringCheck refuses a new tiered topic unless every broker shows that it has tiered storage. A broker without it stops
 // serving the topic, and does not start again while the topic exists. There is no way back to a local topic.
 //
-// The feature levels that brokers announce cannot show which of them have tiered storage: Kafka and the first Gracchus release
-// with tiered storage announce no level for it, and a broker may have it turned off. The check therefore asks each broker for
-// its setting, once for all topics of a request. It is safe for concurrent use.
+// The feature levels that brokers announce cannot show which of them have tiered storage: Kafka announces none, and a broker
+// may have it turned off. The check therefore asks each broker for its setting, once for all topics of a request. It is safe for
+// concurrent use.
 type tieringCheck struct {
 	survey func() (tieringSurvey, error)
 }
@@ -87,7 +87,7 @@ func (c *tieringCheck) run(replicas []int32) error {
 			reasons = append(reasons, fmt.Sprintf(format, "brokers "+text.Join(ids, ", ")))
 		}
 	}
-	add(lacking, "It is off or not supported on %s: finish the upgrade, and set gracchus.remote.url or Kafka's settings for it there.")
+	add(lacking, "It is off on %s: set gracchus.remote.url or Kafka's settings for it there.")
 	add(denying, "The brokers' user may not ask %s: allow it DescribeConfigs on the cluster.")
 	add(silent, "There is no answer from %s: try again later.")
 	add(stopped, "It is unknown for the stopped %s: start or decommission each stopped broker that has replicas.")

@@ -70,7 +70,7 @@ func TestTieredTopicNeedsEveryBroker(t *testing.T) {
 		must(create("local", nil, false, 1))
 
 		l.tiering = tieringAnswers{2: "false", 3: "false"}
-		allRefused("It is off or not supported on brokers 2, 3: finish the upgrade")
+		allRefused("It is off on brokers 2, 3: set gracchus.remote.url")
 		l.tiering = tieringAnswers{2: "denied", 3: "silent"}
 		allRefused("may not ask broker 2: allow it DescribeConfigs on the cluster. There is no answer from broker 3")
 		l.tiering = nil

@@ -97,7 +97,7 @@ func DefaultBroker() *Broker { return NewBroker(nil) }
 
 // NewBroker reads the properties of a broker. Package config has checked each value by itself.
 //
-// Values that contradict each other do not stop the start, because earlier releases ignored them. If
+// Values that contradict each other do not stop the start, because Kafka 3.9 starts with them. If
 // the operator sets a default outside of its bounds, the bound is moved to that value, and Warnings says so.
 func NewBroker(properties map[string]string) *Broker {
 	p := values(properties)

@@ -84,8 +84,7 @@ func parseMessageTTL(s *Settings, text string) (string, error) {
 	return strconv.FormatInt(n, 10), nil
 }
 
-// jobSettings has the names of the settings for jobs. Earlier releases ignore them, so they need brokers with the feature
-// queue.version.
+// jobSettings has the names of the settings for jobs. They need brokers with the feature queue.version.
 var jobSettings = []string{Lock, MessageTTL, Order, Paused, Prefetch, TopicPriority}
 
 // IsJobSetting reports whether a name is that of a setting for jobs.

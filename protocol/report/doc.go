@@ -3,8 +3,8 @@
 // reports. So the names and the JSON must stay.
 //
 // A report is a read-only setting of a broker, a topic or a group. Its value is JSON, except for the version. A broker returns it
-// only to a request that names it, so tools that copy all settings do not see it. Kafka and earlier releases leave out the names that
-// they do not know. A report that is large or expensive needs a request that asks for nothing else, so that one request cannot
+// only to a request that names it, so tools that copy all settings do not see it. Any broker, also Kafka, leaves out the names that
+// it does not know. A report that is large or expensive needs a request that asks for nothing else, so that one request cannot
 // multiply the work. That request must have version 4 or later, because earlier versions limit a value to 32 KiB.
 //
 // A command is a report that changes state: the broker acts, and the value is the outcome.

@@ -26,7 +26,7 @@ func TestTieredLostLogWaitsForARealListing(t *testing.T) {
 	})
 }
 
-// An earlier release accepted the storage class GLACIER, and a lifecycle rule can archive objects, too.
+// A lifecycle rule can archive objects.
 func TestTieredUploadsGoOnAfterArchivedSegments(t *testing.T) {
 	runTiered(t, 1, func(c *tieredCase) {
 		c.fill()

@@ -12,7 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// The znodes of a review. Kafka and earlier releases ignore them.
+// The znodes of a review. Kafka ignores them.
 const (
 	// Path has the time of the restore. Every change that matters to brokers is followed by a write of this
 	// znode, so brokers need not watch the znodes below it.

@@ -135,7 +135,7 @@ func (w *MetadataWaiter) awaitTopics(ctx context.Context, expected []expectedTop
 }
 
 // awaitPartitions waits until the cluster view has all partitions of the topics. Having a topic is not enough, because a controller
-// of the first release of Gracchus sends a large topic in several parts. awaitPartitions does not wait for partitions that never
+// may send the partitions of a new topic in several requests. awaitPartitions does not wait for partitions that never
 // had a leader. It returns the number of missing partitions.
 func (w *MetadataWaiter) awaitPartitions(ctx context.Context, expected []expectedTopic) (int, error) {
 	s := w.View.Snapshot()

@@ -23,7 +23,7 @@ const leaveTimeout = 2 * time.Second
 // caches them for ApiVersions. A feature is on only while every broker lists it in its registration. The levels are in a field of
 // their own in that znode, called Gracchus, which Kafka ignores.
 //
-// Every broker updates the znode, because the controller might be Kafka or an older release, which does not. The levels follow
+// Every broker updates the znode, because the controller might be Kafka, which does not. The levels follow
 // from the registrations alone, so brokers of different releases agree. Each write is conditional on the version of the
 // znode. Clients see that version as the "epoch" of the features.
 type Features struct {

@@ -30,7 +30,7 @@ type savedSession struct {
 	ID       string `json:"id"`
 	Password string `json:"password"`
 	// Locks lets the next process prove that the writer is dead. It identifies the lock file of each log directory by boot id, device
-	// and inode, which differ for a copied file. Earlier releases did not write this field.
+	// and inode, which differ for a copied file. A stored file may lack this field.
 	Locks []string `json:"locks,omitempty"`
 }
 

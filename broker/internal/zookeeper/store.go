@@ -21,8 +21,8 @@ type Store struct {
 }
 
 // FindStore finds the embedded ZooKeeper's store in any of the log directories, because
-// their order in log.dirs may change. There may be several stores, because earlier releases looked only in the first
-// directory, and created an empty store there. If there is no store, FindStore chooses the first working directory for a
+// their order in log.dirs may change. Stored data may have an empty store beside the one that is in
+// use. If there is no store, FindStore chooses the first working directory for a
 // new one. At least one of the directories must work.
 func FindStore(env hostenv.Env, logDirs *storage.Store) (Store, error) {
 	dirs := logDirs.Dirs()
