@@ -60,21 +60,21 @@ func (s *session) reviewClaim(id member.ClaimID) (goesOn bool) {
 	return s.exclusive.machine.ReviewClaim(id, facts)
 }
 
-// sendClaim sends a claim to all other brokers, and combines their reports. It ignores a broker whose release is too old
-// to know claims, and a broker that has not responded for silenceLimit.
+// sendClaim sends a claim to all other brokers, and combines their reports. It ignores a broker of Kafka, which knows
+// no claims, and a broker that has not responded for silenceLimit.
 func (m *Manager) sendClaim(group string, c sharestatus.Claim) sharestatus.Claimed {
 	// Free means that the member holds no record from any of the brokers. Served means that one of them has given it records before,
 	// so that the member is not new.
 	all := sharestatus.Claimed{Free: true}
 	for broker, got := range m.cfg.SendClaim(m.ctx, m.otherBrokers(), group, c) {
-		tooOld := errors.Is(got.Err, report.ErrMissing)
-		failed := got.Err != nil && !tooOld
+		knowsNoClaims := errors.Is(got.Err, report.ErrMissing)
+		failed := got.Err != nil && !knowsNoClaims
 		silentTooLong := m.silences.record(broker, failed, m.now())
 		if silentTooLong && m.ctx.Err() == nil && m.claimFailures.Allow() {
 			m.cfg.Logger.Warn("cannot ask a broker which jobs a worker holds, so a job that crashes the worker can kill another one; "+
 				"check the network between the brokers", "broker", broker, "group", group, "err", got.Err)
 		}
-		if tooOld || silentTooLong {
+		if knowsNoClaims || silentTooLong {
 			continue
 		}
 		all.Free = all.Free && got.Report.Free // a failed request has an empty report, and so counts as not free

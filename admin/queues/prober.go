@@ -29,7 +29,7 @@ func (p Prober) tryValue(ctx context.Context, value admin.Property) (refusal, er
 		return nil, nil
 	}
 	err = p.Group.Validate(ctx, append(slices.Clip(p.Set), value), p.Remove)
-	// These errors refuse the value: it is invalid, it names a topic that the user may not use, or the brokers are too old for it.
+	// These errors refuse the value: it is invalid, it names a topic that the user may not use, or the brokers lack the setting.
 	if errors.Is(err, kerr.InvalidConfig) || errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, admin.ErrNoJobSettings) {
 		return err, nil
 	}
