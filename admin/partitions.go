@@ -47,7 +47,7 @@ func Partitions(
 	settingsErr := l.readSettings(ctx, settingsFrom)
 	asking.Wait()
 	// A broker that runs without tiered storage refuses the replicas of tiered topics. Ask each suspect whether it has tiered storage.
-	l.withoutTiering = BrokersWithoutTiering(ctx, client, l.suspects(BrokerIDs(metadata)))
+	l.withoutTiering = brokersWithoutTiering(ctx, client, l.suspects(BrokerIDs(metadata)))
 	return l.each, settingsErr
 }
 

@@ -135,9 +135,9 @@ func (f *TierFindings) checkBrokers(ctx context.Context, client *kgo.Client, rep
 	f.UnknownFacts = append(f.UnknownFacts, unknownFacts.list()...)
 }
 
-// BrokersWithoutTiering returns those of the brokers that say within a few seconds that they have no tiered storage. The
+// brokersWithoutTiering returns those of the brokers that say within a few seconds that they have no tiered storage. The
 // client must route each request to the broker that the request names.
-func BrokersWithoutTiering(ctx context.Context, client kmsg.Requestor, brokers []int32) (ids []int32) {
+func brokersWithoutTiering(ctx context.Context, client kmsg.Requestor, brokers []int32) (ids []int32) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	lacks := make([]bool, len(brokers))
