@@ -23,7 +23,8 @@ func compressZstd(dst, src []byte, level int) ([]byte, error) {
 	if level == DefaultLevel {
 		level = defaultZstdLevel
 	}
-	speed := zstd.EncoderLevelFromZstd(level)
+	// The library has a level above this one, whose encoders take about 100 MB each. No budget has room for them.
+	speed := min(zstd.EncoderLevelFromZstd(level), zstd.SpeedBestCompression)
 	enc, _ := zstdEncoders[speed].Get().(*zstd.Encoder)
 	if enc == nil {
 		var err error
