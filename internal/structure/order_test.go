@@ -122,7 +122,7 @@ var layers = []string{
 
 	"protocol/fault protocol/record",
 	"protocol",
-	"protocol/apierror protocol/inflate protocol/namepattern protocol/report protocol/wire",
+	"protocol/apierror protocol/namepattern protocol/report protocol/wire",
 	"protocol/report/accessstatus protocol/report/clientstatus protocol/report/mirrorstatus protocol/report/relaystatus protocol/report/replicastatus protocol/report/sharestatus protocol/report/tierstatus",
 
 	"internal/stableapi internal/structure internal/testkit/randomwalk",

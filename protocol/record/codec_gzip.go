@@ -2,27 +2,17 @@ package record
 
 import (
 	"bytes"
-	"encoding/binary"
-	"hash/crc32"
 	"io"
-	"slices"
 	"sync"
 
 	"github.com/klauspost/compress/gzip"
-
-	"github.com/gracchus-mq/gracchus/protocol/inflate"
 )
 
 const (
 	defaultGzipLevel = 6
 	gzipHeader       = 10 // the bytes of a header without optional fields
-	// gzipTrailer is 8 bytes: the checksum and the size of the content. inflate.Decode needs just as many spare bytes after its
-	// input, so the trailer serves as that padding.
-	gzipTrailer = inflate.Padding
+	gzipTrailer      = 8  // the checksum and the size of the content
 )
-
-// plainGzip is the start of a header without optional fields: magic number, method and flags.
-var plainGzip = []byte{0x1f, 0x8b, 8, 0}
 
 // Readers and writers are kept in pools, because their tables are large compared with most batches. Each is reset to nil
 // before it goes back, so that the pool holds no reference to the data.
@@ -62,21 +52,8 @@ func compressGzip(dst, src []byte, level int) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// decompressGzip decompresses src into dst, which must be empty. It has a fast path for what producers write: a single gzip
-// stream with a plain header. Any other input, and any failure of the fast path, goes to the gzip library, which also says what
-// is wrong.
+// decompressGzip decompresses src into dst, which must be empty. src may have several members, but no other bytes after them.
 func decompressGzip(dst, src []byte, limit int) ([]byte, error) {
-	// size is the decompressed size according to the trailer. It is 0 if src has no room for a header and a trailer, or if the
-	// size is implausible or above limit.
-	if size := sizeHint(src, Gzip, limit); size > 0 && bytes.HasPrefix(src, plainGzip) {
-		dst = slices.Grow(dst, size)
-		checksum := binary.LittleEndian.Uint32(src[len(src)-gzipTrailer:])
-		out := dst[:size]
-		decoded := inflate.Decode(out, src[gzipHeader:])
-		if decoded && crc32.ChecksumIEEE(out) == checksum {
-			return out, nil
-		}
-	}
 	r := gzipReaders.Get().(*gzipReader)
 	defer func() {
 		r.src.Reset(nil)

@@ -137,7 +137,7 @@ func TestGzipIsReadByOthers(t *testing.T) {
 	}
 }
 
-// The fast path must accept no more than a reader of streams, and leave other forms to the library.
+// Consumers must be able to read what the broker accepts. The inputs have a name, two members, trailing bytes, damage and cuts.
 func TestGzipAgreesWithStandardLibrary(t *testing.T) {
 	plain := streamed(t, events(400), Gzip)
 	var named bytes.Buffer
