@@ -17,6 +17,7 @@ require (
 	github.com/johannesboyne/gofakes3 v1.4.0 // tests: an S3 server
 	github.com/klauspost/compress v1.21.1 // gzip, snappy, zstd
 	github.com/minio/minio-go/v7 v7.4.1 // the S3 client of tiered storage
+	github.com/moby/sys/mountinfo v0.7.3 // the mounts of a process in Linux
 	github.com/pierrec/lz4/v4 v4.2.1 // LZ4 frames
 	github.com/prometheus/client_golang v1.25.0 // tests: the metrics of a process and of Go's runtime
 	github.com/prometheus/common v0.75.0 // tests: their text format
