@@ -174,21 +174,3 @@ func (r *changeRun) giveUpIfHanging(i int) {
 		r.finish(i, r.timedOut(i))
 	}
 }
-
-// forEach calls f for 0 to n−1, several at a time, since most of the work waits for a disk.
-func forEach(n, workers int, f func(i int)) {
-	var group sync.WaitGroup
-	next := make(chan int)
-	for range min(n, workers) {
-		group.Go(func() {
-			for i := range next {
-				f(i)
-			}
-		})
-	}
-	for i := range n {
-		next <- i
-	}
-	close(next)
-	group.Wait()
-}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
@@ -99,7 +100,7 @@ func (r *Roles) deleteInDir(d *deletion) []error {
 		}
 	}()
 	errs := make([]error, len(d.changes))
-	forEach(len(errs), r.workers, func(i int) { errs[i] = r.stopOrEndRole(d.changes[i]) })
+	async.ForEach(len(errs), r.workers, func(i int) { errs[i] = r.stopOrEndRole(d.changes[i]) })
 	var ended []protocol.TopicPartition
 	for i, c := range d.changes {
 		if errs[i] == nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -200,7 +201,7 @@ func (f *fetcher) sync() {
 		return
 	}
 	errs := make([]error, len(f.unsynced))
-	forEach(len(f.unsynced), f.pool.sizes.Workers, func(i int) {
+	async.ForEach(len(f.unsynced), f.pool.sizes.Workers, func(i int) {
 		errs[i] = f.unsynced[i].makeAcknowledgeable()
 	})
 	for i, fp := range f.unsynced {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/cluster/logend"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
@@ -138,7 +139,7 @@ func (e *elections) leadAll(ctx context.Context, accepted []acceptance) {
 		accepted = slices.DeleteFunc(accepted, func(a acceptance) bool { return a.gap.Exists() })
 	}
 	changed := make([]bool, len(accepted))
-	forEach(len(accepted), gapWorkers, func(i int) { changed[i] = e.becomeLeader(accepted[i]) })
+	async.ForEach(len(accepted), gapWorkers, func(i int) { changed[i] = e.becomeLeader(accepted[i]) })
 	if slices.Contains(changed, true) {
 		e.mustAskForRoles = true // the controller may have got electionError, and must learn that the broker leads now
 	}

@@ -3,33 +3,29 @@ package storage
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// parallel calls do for all items on at most n goroutines, which take the items in order, and waits for all calls.
+// parallel calls do for all items in their order, at most n at a time, and waits for all calls.
 // After the first error or the end of ctx it begins no more calls, and returns that cause.
 func parallel[T any](ctx context.Context, n int, items []T, do func(T) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var next atomic.Int64
-	var workers sync.WaitGroup
-	for range min(n, len(items)) {
-		workers.Go(func() {
-			for ctx.Err() == nil {
-				i := int(next.Add(1)) - 1
-				if i >= len(items) {
-					return
-				}
-				if err := do(items[i]); err != nil {
-					cancel(err)
-				}
+	calls, running := errgroup.WithContext(ctx)
+	calls.SetLimit(n)
+	for _, item := range items {
+		calls.Go(func() error {
+			if running.Err() != nil { // checked here, because Go may have waited for the call that failed
+				return nil
 			}
+			return do(item)
 		})
 	}
-	workers.Wait()
+	if err := calls.Wait(); err != nil {
+		return context.Cause(running) // the end of ctx, if that came before err
+	}
 	return context.Cause(ctx)
 }
 

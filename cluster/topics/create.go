@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
@@ -96,28 +97,16 @@ func (m *Manager) createBatch(ctx context.Context, requests []CreateRequest, opt
 // limit, as in Kafka with ZooKeeper.
 const maxPlannedPartitions = 10_000
 
-// forEachByPartitions is like forEach, but the concurrent calls have at most maxPlannedPartitions partitions together.
+// forEachByPartitions calls do for n topics in parallel. The concurrent calls have at most maxPlannedPartitions partitions together.
 // partitions returns the number of partitions of topic i.
 func forEachByPartitions(n int, partitions func(i int) int, do func(i int)) {
 	room := budget.NewWeighted(maxPlannedPartitions)
-	forEach(n, func(i int) {
+	async.ForEach(n, maxParallel, func(i int) {
 		weight, _ := room.Acquire(context.Background(), int64(max(partitions(i), 1))) // it fails only when the context ends
 		defer room.Release(weight)
 		do(i)
 	})
 }
 
+// maxParallel is how many topics of one request are created or deleted at a time.
 const maxParallel = 32
-
-func forEach(n int, do func(int)) {
-	slots := budget.NewSlots(maxParallel)
-	var wg sync.WaitGroup
-	for i := range n {
-		slots.Take()
-		wg.Go(func() {
-			defer slots.Release()
-			do(i)
-		})
-	}
-	wg.Wait()
-}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/security/quota"
 )
 
@@ -23,7 +24,7 @@ func (m *Manager) Delete(ctx context.Context, names []string, timeout time.Durat
 	began := time.Now()
 	errs := make([]error, len(names))
 	rules := m.newRuleCheck(ctx)
-	forEach(len(names), func(i int) { errs[i] = m.deleteTopic(ctx, names[i], rules) })
+	async.ForEach(len(names), maxParallel, func(i int) { errs[i] = m.deleteTopic(ctx, names[i], rules) })
 	m.await(ctx, began, timeout, errs, func(s *cluster.Snapshot, i int) bool {
 		_, exists := s.Topic(names[i])
 		return !exists

@@ -230,14 +230,6 @@ const appendWorkers = 32
 // forAll calls f for each item, several at a time, and joins the errors.
 func forAll[T any](items []T, f func(T) error) error {
 	errs := make([]error, len(items))
-	var workers sync.WaitGroup
-	for worker := range min(len(items), appendWorkers) {
-		workers.Go(func() {
-			for i := worker; i < len(items); i += appendWorkers {
-				errs[i] = f(items[i])
-			}
-		})
-	}
-	workers.Wait()
+	async.ForEach(len(items), appendWorkers, func(i int) { errs[i] = f(items[i]) })
 	return errors.Join(errs...)
 }

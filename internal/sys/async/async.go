@@ -1,4 +1,5 @@
-// Package async has waits that end with a context, and a Group for the background goroutines of a component.
+// Package async has waits that end with a context, a Group for the background goroutines of a component, and a loop for
+// parallel work.
 package async
 
 import (
