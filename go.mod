@@ -33,6 +33,7 @@ require (
 	golang.org/x/sync v0.25.0 // groups of goroutines, and callers that share one read
 	golang.org/x/sys v0.51.0 // open-file-description locks, statfs, fallocate
 	golang.org/x/term v0.49.0 // passwords that are typed
+	golang.org/x/text v0.45.0 // byte order marks and UTF-16
 	google.golang.org/genproto v0.0.0-20250603155806-513f23925822 // tests: the source of the built-in files of google/type
 	google.golang.org/protobuf v1.36.12 // decodes Protobuf records
 	gopkg.in/ini.v1 v1.68.0 // AWS's profiles; minio-go uses it too
@@ -72,6 +73,5 @@ require (
 	go.shabbyrobe.org/gocovmerge v0.0.0-20230507111327-fa4f82cfbf4d // indirect
 	golang.org/x/crypto v0.62.0 // indirect
 	golang.org/x/net v0.65.0 // indirect
-	golang.org/x/text v0.45.0 // indirect
 	golang.org/x/tools v0.54.0 // indirect
 )

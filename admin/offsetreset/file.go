@@ -10,7 +10,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/internal/text/bom"
 	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -36,8 +35,7 @@ type Entry struct {
 
 // ReadFile reads a file of offsets. Its errors name the file, and the line of the first mistake.
 func ReadFile(name string, in io.Reader) (*File, error) {
-	const bufferSize = 4096
-	data, err := io.ReadAll(io.LimitReader(bom.NewReader(in, bufferSize), MaxFileBytes+1))
+	data, err := io.ReadAll(io.LimitReader(text.NewReader(in), MaxFileBytes+1))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", name, err)
@@ -47,7 +45,8 @@ func ReadFile(name string, in io.Reader) (*File, error) {
 		return nil, fmt.Errorf("%s is not text; save it as CSV in UTF-8", name)
 	}
 	content := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data))
-	f := &File{Name: name, IsJSON: startsAsJSON(content)}
+	content = withoutComments(content)
+	f := &File{Name: name, IsJSON: jsonStart().MatchString(content)}
 	if f.IsJSON {
 		err = f.readJSON(content)
 	} else {
@@ -62,9 +61,25 @@ func ReadFile(name string, in io.Reader) (*File, error) {
 	return f, nil
 }
 
-// remark matches the lines that are no data: comments, Excel's line about the separator, and the messages that the commands of
-// Kafka and Gracchus print beside their offsets.
-var remark = lazyregexp.New(`^(#|sep=.$|(\[[^\]]*\] )?(WARN|INFO|DEBUG)[ :]|SLF4J|warning: |Error: Assignments can only be reset )`)
+// rowEnd matches the cells after the group in a row of group,topic,partition,offset.
+var rowEnd = lazyregexp.New(`[,;\t].+[,;\t][ "]*[0-9]+[ "]*[,;\t]`)
+
+// withoutComments empties the lines that begin with #. The other lines keep their numbers. The name of a group can begin with # too,
+// so a row with a group stays.
+func withoutComments(content string) string {
+	var kept strings.Builder
+	for line := range strings.Lines(content) {
+		hasHash := strings.HasPrefix(strings.TrimSpace(line), "#")
+		if hasHash && !rowEnd().MatchString(strings.TrimRight(line, ",;\t \n")) {
+			line = "\n"
+		}
+		kept.WriteString(line)
+	}
+	return kept.String()
+}
+
+// removeOtherLines is the remedy for a file that was saved with the error output of its command, or with a title.
+const removeOtherLines = "remove titles and the messages of the command that wrote the file"
 
 func (f *File) at(line int) string { return fmt.Sprintf("%s, line %d", f.Name, line) }
 

@@ -14,7 +14,8 @@ import (
 // Kafka's tool writes rows of topic,partition,offset for one group, and of group,topic,partition,offset for several. A spreadsheet
 // may change the separator, and add a header, quotes and empty cells. The first row decides the layout of all rows.
 
-const separators = ",;\t"
+// separators has the comma first, because the name of a group in Kafka's rows can have the others without quotes.
+const separators = ",\t;"
 
 // layout says how to read the rows of a file.
 type layout struct {
@@ -23,7 +24,7 @@ type layout struct {
 	width                           int // the number of columns
 }
 
-// csvReader splits single lines, because the remarks between the rows, such as comments and log messages, are not valid CSV.
+// csvReader splits single lines, so that a quote that is not closed cannot swallow the next rows.
 type csvReader struct {
 	buffer *bufio.Reader // shared by the csv.Readers of all lines
 }
@@ -35,7 +36,7 @@ func (f *File) readCSV(content string) error {
 	for line := range strings.Lines(content) {
 		number++
 		line = strings.TrimRight(line, " \n")
-		if r.hasNoData(line) {
+		if strings.Trim(line, separators+`" `) == "" {
 			continue
 		}
 		var err error
@@ -60,26 +61,6 @@ func (f *File) readCSV(content string) error {
 	return nil
 }
 
-// hasNoData reports whether a line is empty or a remark. The name of a group can look like a remark, so a line with the four cells of a
-// row never counts as one.
-func (r csvReader) hasNoData(line string) bool {
-	if strings.Trim(line, separators+`" `) == "" {
-		return true
-	}
-	if !remark().MatchString(strings.TrimSpace(line)) {
-		return false
-	}
-	for _, separator := range separators {
-		cells, _ := r.split(line, separator) // after an error, there are no cells
-		if len(cells) == 4 && isDigits(cells[2]) {
-			return false
-		}
-	}
-	return true
-}
-
-func isDigits(cell string) bool { return cell != "" && strings.Trim(cell, "0123456789") == "" }
-
 // split returns the cells of a line, without the empty ones at its end. It removes the spaces around a cell, but not within quotes.
 func (r csvReader) split(line string, separator rune) ([]string, error) {
 	r.buffer.Reset(strings.NewReader(line))
@@ -88,7 +69,7 @@ func (r csvReader) split(line string, separator rune) ([]string, error) {
 	reader.TrimLeadingSpace = separator != '\t' // it would swallow empty cells between tabs
 	cells, err := reader.Read()
 	if err != nil {
-		return nil, errors.New("a quote is not closed, or stands within a cell")
+		return nil, errors.New("a quote is not closed, or stands within a cell; correct it, or " + removeOtherLines)
 	}
 	for i := range cells {
 		_, column := reader.FieldPos(i)
@@ -102,54 +83,76 @@ func (r csvReader) split(line string, separator rune) ([]string, error) {
 	return cells, nil
 }
 
-func (r csvReader) findLayout(line string) (columns *layout, isHeader bool, err error) {
+// separatorOf returns the first of separators that a row has twice, as every row has at least three cells.
+func separatorOf(line string) rune {
 	for _, separator := range separators {
-		cells, _ := r.split(line, separator) // the quotes of a row fit only its own separator
-		if named := headerLayout(cells, separator); named != nil {
-			return named, true, nil
-		}
-		width := len(cells)
-		if width != 3 && width != 4 {
-			continue
-		}
-		// A separator can also be part of a group's name, or of a damaged number. The right one isolates the partition.
-		if columns == nil || isDigits(cells[width-2]) {
-			columns = &layout{separator: separator, group: width - 4, topic: width - 3, partition: width - 2, offset: width - 1, width: width}
+		if strings.Count(line, string(separator)) >= 2 {
+			return separator
 		}
 	}
-	if columns == nil {
-		return nil, false, fmt.Errorf("%s is neither topic,partition,offset nor group,topic,partition,offset; "+
-			"other columns need a header row with these names", quote(line))
+	return ','
+}
+
+func (r csvReader) findLayout(line string) (columns *layout, isHeader bool, err error) {
+	separator := separatorOf(line)
+	cells, err := r.split(line, separator)
+	if err != nil {
+		return nil, false, err
 	}
-	return columns, false, nil
+	columns, err = headerLayout(cells, separator)
+	if err != nil {
+		return nil, false, err
+	}
+	if columns != nil {
+		return columns, true, nil
+	}
+	width := len(cells)
+	if width != 3 && width != 4 {
+		return nil, false, fmt.Errorf("%s is neither topic,partition,offset nor group,topic,partition,offset; %s; "+
+			"other columns need a header row with these names", quote(line), removeOtherLines)
+	}
+	return &layout{separator: separator, group: width - 4, topic: width - 3, partition: width - 2, offset: width - 1, width: width}, false, nil
 }
 
 // headerLayout returns the layout that a header row describes, or nil if the cells are no header.
-func headerLayout(cells []string, separator rune) *layout {
-	names := make([]string, len(cells))
-	for i, cell := range cells {
-		names[i] = strings.ToLower(strings.NewReplacer(" ", "", "-", "", "_", "").Replace(cell))
+func headerLayout(cells []string, separator rune) (*layout, error) {
+	group := columnsNamed(cells, "group", "groupid", "consumergroup")
+	topic := columnsNamed(cells, "topic")
+	partition := columnsNamed(cells, "partition")
+	offset := columnsNamed(cells, "offset", "currentoffset", "newoffset") // Kafka's tables have the last two
+	if len(topic) == 0 || len(partition) == 0 || len(offset) == 0 {
+		return nil, nil
 	}
-	find := func(synonyms ...string) int {
-		for _, name := range synonyms {
-			if i := slices.Index(names, name); i >= 0 {
-				return i
-			}
+	for _, found := range [][]int{group, topic, partition, offset} {
+		if len(found) > 1 {
+			return nil, fmt.Errorf("the header has both %s and %s; remove the column that is not meant",
+				quote(cells[found[0]]), quote(cells[found[1]]))
 		}
-		return -1
 	}
-	columns := &layout{
-		separator: separator,
-		group:     find("group", "groupid", "consumergroup"),
-		topic:     find("topic"),
-		partition: find("partition"),
-		offset:    find("offset", "currentoffset", "newoffset"), // Kafka's tables have the last two
-		width:     len(cells),
+	columns := &layout{separator: separator, group: -1, topic: topic[0], partition: partition[0], offset: offset[0], width: len(cells)}
+	if len(group) > 0 {
+		columns.group = group[0]
 	}
-	if min(columns.topic, columns.partition, columns.offset) < 0 {
-		return nil
+	return columns, nil
+}
+
+var withoutWordBreaks = strings.NewReplacer(" ", "", "-", "", "_", "")
+
+// columnsNamed returns the indexes of the cells that have the name. If there is none, it returns those that have a synonym.
+func columnsNamed(header []string, name string, synonyms ...string) []int {
+	var exact, similar []int
+	for i, cell := range header {
+		cell = strings.ToLower(withoutWordBreaks.Replace(cell))
+		if cell == name {
+			exact = append(exact, i)
+		} else if slices.Contains(synonyms, cell) {
+			similar = append(similar, i)
+		}
 	}
-	return columns
+	if len(exact) > 0 {
+		return exact
+	}
+	return similar
 }
 
 func (r csvReader) readRow(line string, columns *layout) (fields, error) {
@@ -159,7 +162,8 @@ func (r csvReader) readRow(line string, columns *layout) (fields, error) {
 	}
 	lastNeeded := max(columns.group, columns.topic, columns.partition, columns.offset)
 	if len(cells) > columns.width || len(cells) <= lastNeeded {
-		return fields{}, fmt.Errorf("%s has %s, but the first row has %d", quote(line), text.Count(len(cells), "value"), columns.width)
+		return fields{}, fmt.Errorf("%s has %s, but the first row has %d; correct it, or %s",
+			quote(line), text.Count(len(cells), "value"), columns.width, removeOtherLines)
 	}
 	written := fields{topic: cells[columns.topic], partition: cells[columns.partition], offset: &cells[columns.offset]}
 	if columns.group < 0 {

@@ -11,18 +11,7 @@ import (
 )
 
 // jsonStart tells JSON from a row of CSV whose group begins with a bracket.
-var jsonStart = lazyregexp.New(`^(\[\s*($|[{\]])|\{\s*($|"))`)
-
-// startsAsJSON looks at the first line that has data.
-func startsAsJSON(content string) bool {
-	for line := range strings.Lines(content) {
-		line = strings.TrimSpace(line)
-		if line != "" && !remark().MatchString(line) {
-			return jsonStart().MatchString(line)
-		}
-	}
-	return false
-}
+var jsonStart = lazyregexp.New(`^\s*(\[\s*($|[{\]])|\{\s*($|"))`)
 
 // jsonEntry is an entry in the JSON output of an earlier reset. Its field newOffset is ignored, because the file is read to undo that
 // reset.
@@ -44,7 +33,6 @@ type jsonReader struct {
 }
 
 func (f *File) readJSON(content string) error {
-	content = withoutRemarks(content)
 	r := jsonReader{file: f, content: content, decoder: json.NewDecoder(strings.NewReader(content)), line: 1}
 	for r.advance() {
 		read := r.readEntry
@@ -56,18 +44,6 @@ func (f *File) readJSON(content string) error {
 		}
 	}
 	return nil
-}
-
-// withoutRemarks empties the lines that are no data. The other lines keep their numbers.
-func withoutRemarks(content string) string {
-	var kept strings.Builder
-	for line := range strings.Lines(content) {
-		if remark().MatchString(strings.TrimSpace(line)) {
-			line = "\n"
-		}
-		kept.WriteString(line)
-	}
-	return kept.String()
 }
 
 // advance moves position and line to the next value. It returns false at the end of the file.
@@ -123,5 +99,5 @@ func (r *jsonReader) explain(err error) error {
 	if syntax, ok := errors.AsType[*json.SyntaxError](again); ok {
 		line += strings.Count(value[:max(syntax.Offset-1, 0)], "\n")
 	}
-	return fmt.Errorf("%s: this is not valid JSON: %w", r.file.at(line), err)
+	return fmt.Errorf("%s: this is not valid JSON: %w; correct it, or %s", r.file.at(line), err, removeOtherLines)
 }

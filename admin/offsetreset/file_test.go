@@ -51,7 +51,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 	for content, want := range map[string]string{
 		savedJSON:                    "t:0=9007199254740993@2 t:1=none@6",
 		asPowerShellSaves(savedJSON): "t:0=9007199254740993@2 t:1=none@6",
-		"warning: x\n" + savedJSON:   "t:0=9007199254740993@3 t:1=none@7",
+		"# mine\n" + savedJSON:       "t:0=9007199254740993@3 t:1=none@7",
 		`{"topic":"t","partition":0,"offset":5}` + "\n" + `{"topic":"u","partition":"1","offset":"6"}`: two,
 
 		"t,0,5\n\"u\",1,6\n\n":                                     two,
@@ -66,16 +66,11 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		"a;b;c,t,0,1\ng,t,0,5":                                     "t:0=5@2",
 		"\"a, \"\"b\"\"\",t,0,1\ng,t,0,5":                          "t:0=5@2",
 		"[a],t,0,1\ng,t,0,5":                                       "t:0=5@2",
-		"sep=;\nTopic;Partition;Offset\nt;0;5":                     "t:0=5@3",
+		"# a, \"b\nTopic;Partition;Offset\nt;0;5":                  "t:0=5@3",
 		"# mine\nLAG,CURRENT-OFFSET,PARTITION,TOPIC,NOTE\n1,5,0,t": "t:0=5@3",
 		"topic,partition,new offset,offset\nt,0,9,5":               "t:0=5@2",
-
-		// Kafka 3.9.2 and 4.3.1 print these lines beside their rows.
-		"WARN: No action will be performed as the --execute option is missing.\n" +
-			"[2027-01-08 16:16:10,637] WARN New offset (999) is higher than latest offset for topic partition t-0.\n" +
-			"[main] WARN org.apache.kafka.tools.OffsetsUtils - New offset (999) is higher than latest offset\n\n" +
-			"Error: Assignments can only be reset if the group 'h' is inactive, but the current state is Stable.\n" +
-			"g,t,0,5\n\n": "t:0=5@6",
+		"topic,partition,new-offset\nt,0,5":                        "t:0=5@2",
+		"#t;0;1;;\nt;0;5;;":                                        "t:0=5@2",
 	} {
 		if got, err := read(content); got != want || err != nil {
 			t.Errorf("%q: got %q and %v, want %q", content, got, err, want)
@@ -120,6 +115,52 @@ func TestMistakesInFiles(t *testing.T) {
 	} {
 		if got, err := read(content); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %q and %v, want the error %q", content, got, err, want)
+		}
+	}
+}
+
+func TestAmbiguousHeader(t *testing.T) {
+	for name, c := range map[string]struct{ header, want string }{
+		"two kinds of offsets": {header: "topic,partition,CURRENT-OFFSET,NEW-OFFSET", want: `"CURRENT-OFFSET" and "NEW-OFFSET"`},
+		"one name twice":       {header: "topic,partition,offset,Offset", want: `"offset" and "Offset"`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got, err := read(c.header + "\nt,0,5,9\n")
+			want := "f, line 1: the header has both " + c.want + "; remove the column that is not meant"
+			if err == nil || err.Error() != want {
+				t.Errorf("got %q and %v, want the error %q", got, err, want)
+			}
+		})
+	}
+}
+
+// Kafka 3.9.2 and 4.3.1 print the first four lines beside their rows.
+func TestLinesThatAreNoOffsets(t *testing.T) {
+	for name, other := range map[string]string{
+		"dry run":           "WARN: No action will be performed as the --execute option is missing.\n",
+		"log with a time":   "[2027-01-08 16:16:10,637] WARN New offset (999) is higher than latest offset for topic partition t-0.\n",
+		"log with a thread": "[main] WARN org.apache.kafka.tools.OffsetsUtils - New offset (999) is higher than latest offset\n",
+		"active group":      "Error: Assignments can only be reset if the group 'h' is inactive, but the current state is Stable.\n",
+		"our warning":       "warning: f also has offsets of \"h\", which stay as they are\n",
+		"hint for Excel":    "sep=;\n",
+	} {
+		for place, c := range map[string]struct{ content, line string }{
+			"before CSV":  {content: other + "g,t,0,5\n", line: "f, line 1: "},
+			"after CSV":   {content: "g,t,0,5\n" + other, line: "f, line 2: "},
+			"before JSON": {content: other + savedJSON, line: "f, line 1: "},
+		} {
+			t.Run(name+"/"+place, func(t *testing.T) {
+				got, err := read(c.content)
+				if err == nil {
+					t.Fatalf("got %q, want an error", got)
+				}
+				if !strings.HasPrefix(err.Error(), c.line) {
+					t.Errorf("%q does not begin with %q", err, c.line)
+				}
+				if !strings.Contains(err.Error(), removeOtherLines) {
+					t.Errorf("%q lacks the remedy", err)
+				}
+			})
 		}
 	}
 }

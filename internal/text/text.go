@@ -1,5 +1,5 @@
 // Package text formats numbers, sizes and lists for people. The commands, the console and the
-// messages of the broker share it.
+// messages of the broker share it. It also reads text whose byte order mark names its encoding.
 package text
 
 import (
