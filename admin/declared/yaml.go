@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/gracchus-mq/gracchus/internal/text/bom"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 const (
@@ -32,7 +32,7 @@ func (f *File) decode(data []byte) (*yaml.Node, error) {
 		return nil, fmt.Errorf("%s has more than %d MiB; split it into several files", f.name, MaxFileBytes>>20)
 	}
 	// Remove a byte order mark, and convert the encoding that it names to UTF-8.
-	data, err := bom.ReadAll(bytes.NewReader(data))
+	data, err := io.ReadAll(text.NewReader(bytes.NewReader(data)))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.name, err)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
-	"github.com/gracchus-mq/gracchus/internal/text/bom"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
@@ -80,20 +80,20 @@ func (s *Snapshot) each(ctx context.Context, what string, visit func(Node) error
 // error. The parameters what and total are for reports of progress.
 func scan(ctx context.Context, what string, total int, r io.Reader, visit func(Node) error) (Summary, error) {
 	const nodesPerReport = 10_000
-	in := bom.NewReader(r, maxHeaderBytes) // converts to UTF-8; the size of its buffer limits the header
+	in := bufio.NewReaderSize(text.NewReader(r), maxHeaderBytes) // the size of the buffer limits the header
 	sum := sha256.New()
 	s, err := readHeader(in, sum)
 	if err != nil {
 		return s, err
 	}
-	var text []byte
+	var raw []byte
 	for number := 2; ; number++ { // the header was line 1
-		text, err = readLine(in, text[:0], number)
+		raw, err = readLine(in, raw[:0], number)
 		if err != nil {
 			return s, err
 		}
 		var l line
-		if err := json.Unmarshal(text, &l); err != nil {
+		if err := json.Unmarshal(raw, &l); err != nil {
 			if _, end := in.Peek(1); end == io.EOF { // the file ends in this line, or before it, without a footer
 				return s, errCutOff
 			}
@@ -105,7 +105,7 @@ func scan(ctx context.Context, what string, total int, r io.Reader, visit func(N
 			}
 			return s, checkEnd(in)
 		}
-		addToChecksum(sum, text)
+		addToChecksum(sum, raw)
 		if err := zkproto.CheckPath(l.Path); err != nil {
 			return s, fmt.Errorf("line %d of the backup: %w", number, err)
 		}
@@ -148,16 +148,16 @@ func readHeader(in *bufio.Reader, sum hash.Hash) (Summary, error) {
 	return Summary{Created: h.Created, Program: h.Program, Cluster: h.Cluster, Owner: h.Owner}, nil
 }
 
-// readLine appends the next line to text. At the end of the file, it appends nothing.
-func readLine(in *bufio.Reader, text []byte, number int) ([]byte, error) {
+// readLine appends the next line to raw. At the end of the file, it appends nothing.
+func readLine(in *bufio.Reader, raw []byte, number int) ([]byte, error) {
 	for {
 		part, err := in.ReadSlice('\n')
-		text = append(text, part...)
+		raw = append(raw, part...)
 		switch {
-		case len(text) > maxLineBytes:
+		case len(raw) > maxLineBytes:
 			return nil, fmt.Errorf("line %d of the backup is damaged: it has more than %d MiB", number, maxLineBytes>>20)
 		case err == nil || err == io.EOF:
-			return text, nil
+			return raw, nil
 		case err != bufio.ErrBufferFull:
 			return nil, fmt.Errorf("read the backup: %w", err)
 		}
@@ -181,8 +181,8 @@ func checkEnd(in *bufio.Reader) error {
 
 // addToChecksum adds a line to the checksum. It counts every line ending as "\n", which write uses, so that a change to CRLF keeps
 // the checksum valid.
-func addToChecksum(sum hash.Hash, text []byte) {
-	text = bytes.TrimSuffix(text, []byte("\n"))
-	sum.Write(bytes.TrimSuffix(text, []byte("\r")))
+func addToChecksum(sum hash.Hash, raw []byte) {
+	raw = bytes.TrimSuffix(raw, []byte("\n"))
+	sum.Write(bytes.TrimSuffix(raw, []byte("\r")))
 	sum.Write([]byte("\n"))
 }

@@ -76,7 +76,7 @@ func kafkaCluster(t *testing.T, zk *session.Client) {
 	}
 }
 
-func text(all []Node) string {
+func listing(all []Node) string {
 	var out strings.Builder
 	for _, n := range all {
 		fmt.Fprintf(&out, "%s %q\n", n.Path, n.Data)
@@ -205,7 +205,7 @@ func TestInterruptedRestore(t *testing.T) {
 			whole = names
 		}
 		if names != whole || got.Cluster != s.Cluster {
-			t.Fatalf("after %d writes the restored tree is\n%s", after, text(got.nodes))
+			t.Fatalf("after %d writes the restored tree is\n%s", after, listing(got.nodes))
 		}
 		if err == nil {
 			break
@@ -254,7 +254,7 @@ func TestBackupWhileTopicsChange(t *testing.T) {
 			}
 			seen++
 			if config == nil || find(s.nodes, "/admin/delete_topics/"+name) != nil {
-				t.Fatalf("a part of topic %s is in the backup:\n%s", name, text(s.nodes))
+				t.Fatalf("a part of topic %s is in the backup:\n%s", name, listing(s.nodes))
 			}
 		}
 	}

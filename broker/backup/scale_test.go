@@ -59,7 +59,7 @@ func TestManyZnodesNeedFewRequests(t *testing.T) {
 	}
 	requests.Store(0)
 	saved := take(t, zk)
-	if n := requests.Swap(0); n > most || text(saved.nodes) != text(cluster.nodes) {
+	if n := requests.Swap(0); n > most || listing(saved.nodes) != listing(cluster.nodes) {
 		t.Fatalf("%d requests have saved %d of %d znodes, or in another order", n, len(saved.nodes), len(cluster.nodes))
 	}
 	existing, err := Survey(t.Context(), zk)
@@ -193,8 +193,8 @@ func TestResentMultiCreatesWhatIsMissing(t *testing.T) {
 	}
 	var found []Node
 	err := Walk(t.Context(), zk, "", func(n Node) { found = append(found, n) })
-	if err != nil || text(found) != text(nodes) {
-		t.Errorf("ZooKeeper has %q, %v", text(found), err)
+	if err != nil || listing(found) != listing(nodes) {
+		t.Errorf("ZooKeeper has %q, %v", listing(found), err)
 	}
 }
 
@@ -235,8 +235,8 @@ func TestBackupAndRestoreWithoutMultiRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	saved := take(t, zk)
-	if text(saved.nodes) != text(cluster.nodes) {
-		t.Fatalf("the backup has\n%s", text(saved.nodes))
+	if listing(saved.nodes) != listing(cluster.nodes) {
+		t.Fatalf("the backup has\n%s", listing(saved.nodes))
 	}
 	if err := Restore(t.Context(), zk, saved.snapshot(t), surveyed(t, zk)); err != nil {
 		t.Fatal(err)

@@ -2,9 +2,10 @@ package kafkatools
 
 import (
 	"fmt"
+	"io"
 	"os"
 
-	"github.com/gracchus-mq/gracchus/internal/text/bom"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // readText returns the content of a file without its byte order mark. It converts UTF-16 to UTF-8.
@@ -14,7 +15,7 @@ func readText(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer file.Close()
-	content, err := bom.ReadAll(file)
+	content, err := io.ReadAll(text.NewReader(file))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}

@@ -8,9 +8,10 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/gracchus-mq/gracchus/cli/exit"
-	"github.com/gracchus-mq/gracchus/internal/text/bom"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // lines splits the input of a producer at a delimiter. Each piece is called a line, whatever the delimiter is.
@@ -26,7 +27,13 @@ const readBuffer = 64 << 10
 
 // newLines returns a reader of lines of text. If the input begins with a byte order mark, that selects the encoding and is dropped.
 func newLines(in io.Reader, limit int) *lines {
-	return &lines{reader: bom.NewReader(in, readBuffer), delimiter: []byte("\n"), text: true, limit: limit}
+	reader := bufio.NewReaderSize(in, readBuffer)
+	// text.NewReader waits for three bytes, and would hold back a short first line that is typed. No mark begins with ASCII.
+	first, _ := reader.Peek(1) // the next read meets an error again
+	if len(first) == 1 && first[0] >= utf8.RuneSelf {
+		reader = bufio.NewReaderSize(text.NewReader(reader), readBuffer)
+	}
+	return &lines{reader: reader, delimiter: []byte("\n"), text: true, limit: limit}
 }
 
 // newParts returns a reader of the bytes between delimiters, which it does not change.
@@ -61,15 +68,15 @@ func (l *lines) next() ([]byte, error) {
 	}
 }
 
-// ParseDelimiter resolves escapes such as \n, \t and \x00 in text, which is the value of the named flag.
-func ParseDelimiter(flag, text string) (string, error) {
-	if !strings.Contains(text, `\`) {
-		return text, nil
+// ParseDelimiter resolves escapes such as \n, \t and \x00 in written, which is the value of the named flag.
+func ParseDelimiter(flag, written string) (string, error) {
+	if !strings.Contains(written, `\`) {
+		return written, nil
 	}
 	// Turn the text into a Go string literal, so that Unquote resolves the escapes.
-	plain, err := strconv.Unquote(`"` + strings.ReplaceAll(text, `"`, `\"`) + `"`)
+	plain, err := strconv.Unquote(`"` + strings.ReplaceAll(written, `"`, `\"`) + `"`)
 	if err != nil {
-		return "", exit.Usagef("--%s %q is not accepted; write special characters as \\n, \\t or \\x00, and a backslash as \\\\", flag, text)
+		return "", exit.Usagef("--%s %q is not accepted; write special characters as \\n, \\t or \\x00, and a backslash as \\\\", flag, written)
 	}
 	return plain, nil
 }

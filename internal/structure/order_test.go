@@ -130,6 +130,6 @@ var layers = []string{
 	"internal/java/jaas internal/java/jvm internal/java/properties internal/sys/nowait internal/sys/pacing internal/sys/progress internal/sys/service internal/telemetry/loglevel",
 	"internal/release internal/telemetry/loglimit internal/telemetry/metrics internal/testkit/race",
 	"internal/sys/async internal/sys/backoff internal/sys/budget internal/sys/growstack internal/sys/inproc internal/sys/mounts internal/sys/sysmon internal/sys/yield",
-	"internal/lists internal/text internal/text/bom internal/text/timetext",
+	"internal/lists internal/text internal/text/timetext",
 	"internal/text/lazyregexp",
 }
