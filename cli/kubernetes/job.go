@@ -48,11 +48,9 @@ func jobCommand(cmd *cobra.Command, action func(ctx context.Context, j job, args
 		if j.api, err = kubeapi.InPod(kubeapi.AccountDir); err != nil {
 			return err
 		}
-		if name := os.Getenv("POD_NAME"); name != "" { // the chart of an earlier release does not set it
-			j.self, err = retryForAMinute(ctx, func() (kubeapi.Pod, error) { return j.api.Pod(ctx, name) })
-			if err != nil {
-				return fmt.Errorf("the Job needs the API server, and a network policy must allow that: %w", err)
-			}
+		j.self, err = retryForAMinute(ctx, func() (kubeapi.Pod, error) { return j.api.Pod(ctx, os.Getenv("POD_NAME")) })
+		if err != nil {
+			return fmt.Errorf("the Job needs the API server, and a network policy must allow that: %w", err)
 		}
 		j.spec, err = podconfig.ReadSpec(j.dirs.Spec())
 		if err == nil {

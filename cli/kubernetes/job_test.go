@@ -48,6 +48,9 @@ func TestPrepareChecksTheUpgrade(t *testing.T) {
 	check(j, 2, "would delete k-2")
 	j.name = "other"
 	check(j, 3, "with another name")
+	j, _ = recordingJob(t, map[string]string{"statefulsets/k": `{"metadata": {"name": "k"}}`}, nil) // not made by the chart
+	j.self.Metadata.Annotations = map[string]string{topologyAnnotation: withTopology("")}
+	check(j, 3, "gracchus/topology of k is missing")
 	j, _ = recordingJob(t, nil, nil)
 	check(j, 3, "404") // the pods are unknown
 

@@ -105,7 +105,9 @@ func TestPrepareScaleDown(t *testing.T) {
 		"impossible":  {brokers: 2, failure: errors.New("too few brokers"), want: begun + "; " + emptied, refused: true},
 		"maintenance": {brokers: 2, maintenance: true, refused: true},
 	} {
-		j, events := recordingJob(t, map[string]string{"statefulsets/k": `{"spec": {"replicas": 5}}`}, c.failure)
+		set := fmt.Sprintf(`{"metadata": {"annotations": {"gracchus/topology": %q}}, "spec": {"replicas": 5}}`, withTopology(""))
+		j, events := recordingJob(t, map[string]string{"statefulsets/k": set}, c.failure)
+		j.self.Metadata.Annotations = map[string]string{topologyAnnotation: withTopology("")}
 		j.spec.Maintenance = c.maintenance
 		if err := j.prepare(t.Context(), c.brokers); (err != nil) != c.refused || events() != c.want {
 			t.Errorf("%s: %v after %q, want %q", name, err, events(), c.want)

@@ -150,7 +150,7 @@ func TestUserLeavesTheSecretWhileBrokersAreStopped(t *testing.T) {
 	}
 }
 
-func TestUsersOfEarlierCharts(t *testing.T) {
+func TestStoredUsersWithoutMarks(t *testing.T) {
 	c := newUserCluster(t)
 	for _, name := range []string{"broker", "admin", "alice"} { // as gracchus.scram.users has stored them
 		c.add(name, name[:1], "256", "512")

@@ -25,14 +25,11 @@ type topology struct {
 func checkTopology(running, wanted kubeapi.Metadata) error {
 	before := running.Annotations[topologyAnnotation]
 	after := wanted.Annotations[topologyAnnotation]
-	if before == "" || after == "" { // the pods of an earlier chart lack it
-		return nil
-	}
 	var old, next topology
 	oldErr := json.Unmarshal([]byte(before), &old)
 	nextErr := json.Unmarshal([]byte(after), &next)
 	if err := errors.Join(oldErr, nextErr); err != nil {
-		return fmt.Errorf("the annotation %s of %s is damaged: %w", topologyAnnotation, running.Name, err)
+		return fmt.Errorf("the annotation %s of %s is missing or damaged: %w", topologyAnnotation, running.Name, err)
 	}
 	const refused = "the upgrade is refused: "
 	stopped := old.Maintenance || next.Maintenance

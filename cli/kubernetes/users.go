@@ -165,8 +165,8 @@ func (s *secretUsers) checkOwnPassword(ctx context.Context, zk *zkmeta.Client, p
 	return nil
 }
 
-// warnOfOtherSuperUsers logs the super users that have a password but are not in the Secret. It cannot delete them: earlier
-// releases did not mark the users that they created, so such a user may have been created by hand.
+// warnOfOtherSuperUsers logs the super users that have a password but are not in the Secret. It cannot delete them: they
+// lack the mark of the Secret, so somebody may have created them by hand.
 func (s *secretUsers) warnOfOtherSuperUsers(ctx context.Context, zk *zkmeta.Client, secret map[string]string) error {
 	all, err := users.New(zk.Configs).All(ctx)
 	super := strings.Split(s.pod.Spec.Properties["super.users"], ";")

@@ -89,12 +89,13 @@ func TestChartDeclaredArrivesAsWritten(t *testing.T) {
 	}
 }
 
-// After an upgrade with --reuse-values, the values are missing that the earlier chart did not have.
-func TestChartWithoutNewerValues(t *testing.T) {
+func TestChartGivesJobsTheStartTimeout(t *testing.T) {
 	t.Parallel()
-	all := objects(t, "enabled=null,declaredAllowDataLoss=null,jobs=null,networkPolicy=null,global=null,declared=a,"+
-		"zookeeper.servers=1,zookeeper.podLabels=null,zookeeper.podAnnotations=null")
-	if limit := all["Job/kafka-roll"].Spec.Template.Spec.Containers[0].Resources.Limits["memory"]; limit != "1Gi" {
-		t.Errorf("the Job has the memory limit %q", limit)
+	for values, want := range map[string]string{"{}": "--start-timeout=600s", "jobs: {startTimeoutSeconds: 20}": "--start-timeout=20s"} {
+		text, err := renderFile(t, values)
+		if err != nil {
+			t.Fatal(err)
+		}
+		shows(t, text, want)
 	}
 }

@@ -131,13 +131,14 @@ func TestChartRefusesConvertedValues(t *testing.T) {
 	}
 }
 
-// The chart of 473e5075 rendered these values correctly.
 func TestChartAcceptsBlankValuesThatItDoesNotUse(t *testing.T) {
 	t.Parallel()
 	for _, values := range []string{
 		`{external: {port: , nodePort: }, racks: {label: }, auth: {acls: }, scaleDown: {admissionPolicy: },
 			zookeeper: {image: {repository: }, storage: {size: }}}`,
 		"external: {type: LoadBalancer, host: a.example.com, nodePort: , allowAnonymous: true}",
+		`{enabled: , declared: a, declaredAllowDataLoss: , jobs: , networkPolicy: , global: ,
+			zookeeper: {servers: 1, podLabels: , podAnnotations: }}`,
 	} {
 		text, err := renderFile(t, values)
 		if err != nil || regexp.MustCompile(`(?m)(?i:port): 0$|topologyKey: *$|no value`).MatchString(text) {

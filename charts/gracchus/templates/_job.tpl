@@ -1,4 +1,4 @@
-{{/* The Jobs of an upgrade. After --reuse-values, the value jobs may be missing. */}}
+{{/* The Jobs of an upgrade. */}}
 
 {{/* This gives a text if the chart is rendered without a cluster, as by Argo CD. With one, even an empty list has fields. */}}
 {{- define "gracchus.onlyRendered" -}}
@@ -28,9 +28,8 @@ because Argo CD would then also prune before that Job.
   {{- $_ := set $annotations "gracchus/declared" (include "gracchus.declared" $root | b64enc) -}}
 {{- end -}}
 {{- $flags := list "--throttle" $root.Values.scaleDown.throttle -}}
-{{- /* image.tag may name a release without this flag. */ -}}
-{{- if ne ($values.startTimeoutSeconds | default 600 | int) 600 -}}
-  {{- $flags = append $flags (printf "--start-timeout=%ds" (int $values.startTimeoutSeconds)) -}}
+{{- with $values.startTimeoutSeconds -}}
+  {{- $flags = append $flags (printf "--start-timeout=%ds" (int .)) -}}
 {{- end -}}
 apiVersion: batch/v1
 kind: Job
@@ -73,13 +72,7 @@ spec:
               value: {{ range $i := until (min 3 $root.Values.brokers | int) }}{{ if $i }},{{ end }}{{ $name }}-{{ $i }}.{{ include "gracchus.brokerDomain" $root }}:9092{{ end }}
             - name: GRACCHUS_COMMAND_CONFIG
               value: /run/gracchus/client.properties
-          resources:
-            {{- with $values.resources }}
-            {{- toYaml . | nindent 12 }}
-            {{- else }}
-            requests: {cpu: 10m, memory: 64Mi}
-            limits: {memory: 1Gi}
-            {{- end }}
+          resources: {{- toYaml $values.resources | nindent 12 }}
           volumeMounts: {{- include "gracchus.volumeMounts" $root | nindent 12 }}
       {{- /* At an installation, the Secrets may come after prepare. */}}
       volumes: {{- include "gracchus.volumes" (dict "Values" $root.Values "optional" (eq .command "prepare")) | nindent 8 }}
