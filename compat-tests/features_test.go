@@ -15,66 +15,52 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// beforeFeatures is the last release that has no features.
-const beforeFeatures = "c830785"
-
-// TestFeatures lets a broker without features join a cluster, become its controller, and leave. It keeps
-// running, and relay.version is off meanwhile.
+// TestFeatures lets Kafka 3.9.2, which has none of our features, join a cluster, become its controller, and leave.
+// It keeps running, and relay.version is off meanwhile.
 func TestFeatures(t *testing.T) {
 	t.Parallel()
-	for name, start := range map[string]func(*testing.T, harness.Options) *harness.Broker{
-		"Kafka": func(t *testing.T, o harness.Options) *harness.Broker { return harness.StartKafka(t, o) },
-		beforeFeatures: func(t *testing.T, o harness.Options) *harness.Broker {
-			o.Binary = harness.Earlier(t, beforeFeatures)
-			return harness.StartGracchus(t, o)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			c := &featureCluster{t: t, zookeeper: harness.ZooKeeper(t), epoch: -1}
-			conn, root := dialZooKeeper(t, c.zookeeper)
-			const off = `{"version":2,"status":1,"features":{}}`
-			const on = `{"version":2,"status":1,"features":{},"gracchus":{"acl.version":1,"failover.version":2,"group.version":1,"mirror.version":3,"queue.version":1,"relay.version":2,"share.version":1,"streams.version":1,"transaction.version":2}}`
-			expectStored := func(want string) {
-				t.Helper()
-				if data, _, err := conn.Get(root + "/feature"); err != nil || string(data) != want {
-					t.Errorf("/feature has %s, want %s; error %v", data, want, err)
-				}
-			}
-			options := c.options(1)
-			present := harness.StartGracchus(t, options)
-			c.awaitLevel(present, 2)
-			expectStored(on)
-			createTopic(t, present, "failed", 1, nil)
-
-			other := start(t, c.options(2))
-			c.awaitLevel(present, 0)
-			expectStored(off)
-			c.await(present, "knows both brokers", func(m *kmsg.MetadataResponse) bool { return len(m.Brokers) == 2 })
-			if message, err := c.createRelay(present); !errors.Is(err, kerr.InvalidConfig) || !strings.HasSuffix(message, "lack it: 2.") {
-				t.Errorf("the creation of a relay topic returned %v: %s", err, message)
-			}
-
-			present.StopCleanly(t)
-			c.await(other, "is the controller", func(m *kmsg.MetadataResponse) bool { return m.ControllerID == 2 })
-			present = harness.StartGracchus(t, options)
-			c.await(other, "knows both brokers", func(m *kmsg.MetadataResponse) bool { return len(m.Brokers) == 2 })
-			expectStored(off)
-			c.alterRelayIsRefused(present)
-			createTopic(t, other, "ordinary", 2, nil) // one partition on each
-			produce(t, franz(t, other, kgo.RecordPartitioner(kgo.ManualPartitioner())), "ordinary", 2, 0, 10)
-			checkTopic(t, present, "ordinary", 2, 10)
-
-			other.StopCleanly(t)
-			c.awaitLevel(present, 2)
-			c.await(present, "is the controller", func(m *kmsg.MetadataResponse) bool { return m.ControllerID == 1 && len(m.Brokers) == 1 })
-			if message, err := c.createRelay(present); err != nil {
-				t.Errorf("the creation of a relay topic returned %v: %s", err, message)
-			}
-			present.StopCleanly(t)
-			expectStored(off)
-		})
+	c := &featureCluster{t: t, zookeeper: harness.ZooKeeper(t), epoch: -1}
+	conn, root := dialZooKeeper(t, c.zookeeper)
+	const off = `{"version":2,"status":1,"features":{}}`
+	const on = `{"version":2,"status":1,"features":{},"gracchus":{"acl.version":1,"failover.version":2,"group.version":1,"mirror.version":3,"queue.version":1,"relay.version":2,"share.version":1,"streams.version":1,"transaction.version":2}}`
+	expectStored := func(want string) {
+		t.Helper()
+		if data, _, err := conn.Get(root + "/feature"); err != nil || string(data) != want {
+			t.Errorf("/feature has %s, want %s; error %v", data, want, err)
+		}
 	}
+	options := c.options(1)
+	present := harness.StartGracchus(t, options)
+	c.awaitLevel(present, 2)
+	expectStored(on)
+	createTopic(t, present, "failed", 1, nil)
+
+	other := harness.StartKafka(t, c.options(2))
+	c.awaitLevel(present, 0)
+	expectStored(off)
+	c.await(present, "knows both brokers", func(m *kmsg.MetadataResponse) bool { return len(m.Brokers) == 2 })
+	if message, err := c.createRelay(present); !errors.Is(err, kerr.InvalidConfig) || !strings.HasSuffix(message, "lack it: 2.") {
+		t.Errorf("the creation of a relay topic returned %v: %s", err, message)
+	}
+
+	present.StopCleanly(t)
+	c.await(other, "is the controller", func(m *kmsg.MetadataResponse) bool { return m.ControllerID == 2 })
+	present = harness.StartGracchus(t, options)
+	c.await(other, "knows both brokers", func(m *kmsg.MetadataResponse) bool { return len(m.Brokers) == 2 })
+	expectStored(off)
+	c.alterRelayIsRefused(present)
+	createTopic(t, other, "ordinary", 2, nil) // one partition on each
+	produce(t, franz(t, other, kgo.RecordPartitioner(kgo.ManualPartitioner())), "ordinary", 2, 0, 10)
+	checkTopic(t, present, "ordinary", 2, 10)
+
+	other.StopCleanly(t)
+	c.awaitLevel(present, 2)
+	c.await(present, "is the controller", func(m *kmsg.MetadataResponse) bool { return m.ControllerID == 1 && len(m.Brokers) == 1 })
+	if message, err := c.createRelay(present); err != nil {
+		t.Errorf("the creation of a relay topic returned %v: %s", err, message)
+	}
+	present.StopCleanly(t)
+	expectStored(off)
 }
 
 type featureCluster struct {

@@ -33,55 +33,44 @@ func TestKafka4ConfiguresGroups(t *testing.T) {
 	tool("org.apache.kafka.tools.TopicCommand", "--describe --topic paged --partition-size-limit-per-response 2", "PartitionCount: 5", "Partition: 4\tLeader: 1")
 }
 
-// TestGroupSettingsBesideOlderBrokers changes the settings of a group while a broker that does not know them is
+// TestGroupSettingsBesideKafka changes the settings of a group while Kafka 3.9.2, which does not know them, is
 // the controller. That broker also leads a partition of a dead letter topic.
-func TestGroupSettingsBesideOlderBrokers(t *testing.T) {
+func TestGroupSettingsBesideKafka(t *testing.T) {
 	t.Parallel()
-	for name, start := range map[string]func(*testing.T, harness.Options) *harness.Broker{
-		"Kafka": func(t *testing.T, o harness.Options) *harness.Broker { return harness.StartKafka(t, o) },
-		beforeFeatures: func(t *testing.T, o harness.Options) *harness.Broker {
-			o.Binary = harness.Earlier(t, beforeFeatures)
-			return harness.StartGracchus(t, o)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			c := &featureCluster{t: t, zookeeper: harness.ZooKeeper(t)}
-			older, options := start(t, c.options(2)), c.options(1)
-			present := harness.StartGracchus(t, options)
-			c.await(present, "knows both brokers", func(m *kmsg.MetadataResponse) bool { return len(m.Brokers) == 2 })
-			createTopic(t, older, "dlq.jobs", 2, nil)
-			c.await(present, "knows the topic", func(m *kmsg.MetadataResponse) bool { return len(m.Topics) == 1 })
-			change := func(b *harness.Broker, kind kmsg.ConfigResourceType, resource, name, value string, want error) {
-				t.Helper()
-				req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-					ResourceType: kind, ResourceName: resource, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
-				}}}
-				resp, err := req.RequestWith(within(t, time.Minute), franz(t, b).SeedBrokers()[0])
-				if err != nil || kerr.ErrorForCode(resp.Resources[0].ErrorCode) != want {
-					t.Fatalf("%s=%s: got %+v, %v; want %v", name, value, resp, err, want)
-				}
-			}
-			const group, topic = kmsg.ConfigResourceTypeGroupConfig, kmsg.ConfigResourceTypeTopic
-			change(present, topic, "dlq.jobs", "errors.deadletterqueue.group.enable", "true", nil)
-			change(present, group, "jobs", "errors.deadletterqueue.topic.name", "dlq.jobs", nil)
-			change(older, group, "jobs", "share.delivery.count.limit", "3", kerr.InvalidRequest)
-			change(older, topic, "dlq.jobs", "segment.ms", "600000", kerr.InvalidConfig) // check-migration warns of this
-			produce(t, franz(t, older, kgo.RecordPartitioner(kgo.ManualPartitioner())), "dlq.jobs", 2, 0, 10)
-			checkTopic(t, older, "dlq.jobs", 2, 10)
-			if out := older.Output(); strings.Contains(out, "ERROR") {
-				t.Errorf("the older broker has logged an error:\n%s", out)
-			}
+	c := &featureCluster{t: t, zookeeper: harness.ZooKeeper(t)}
+	kafka, options := harness.StartKafka(t, c.options(2)), c.options(1)
+	gracchus := harness.StartGracchus(t, options)
+	c.await(gracchus, "knows both brokers", func(m *kmsg.MetadataResponse) bool { return len(m.Brokers) == 2 })
+	createTopic(t, kafka, "dlq.jobs", 2, nil)
+	c.await(gracchus, "knows the topic", func(m *kmsg.MetadataResponse) bool { return len(m.Topics) == 1 })
+	change := func(b *harness.Broker, kind kmsg.ConfigResourceType, resource, name, value string, want error) {
+		t.Helper()
+		req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kind, ResourceName: resource, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
+		}}}
+		resp, err := req.RequestWith(within(t, time.Minute), franz(t, b).SeedBrokers()[0])
+		if err != nil || kerr.ErrorForCode(resp.Resources[0].ErrorCode) != want {
+			t.Fatalf("%s=%s: got %+v, %v; want %v", name, value, resp, err, want)
+		}
+	}
+	const group, topic = kmsg.ConfigResourceTypeGroupConfig, kmsg.ConfigResourceTypeTopic
+	change(gracchus, topic, "dlq.jobs", "errors.deadletterqueue.group.enable", "true", nil)
+	change(gracchus, group, "jobs", "errors.deadletterqueue.topic.name", "dlq.jobs", nil)
+	change(kafka, group, "jobs", "share.delivery.count.limit", "3", kerr.InvalidRequest)
+	change(kafka, topic, "dlq.jobs", "segment.ms", "600000", kerr.InvalidConfig) // check-migration warns of this
+	produce(t, franz(t, kafka, kgo.RecordPartitioner(kgo.ManualPartitioner())), "dlq.jobs", 2, 0, 10)
+	checkTopic(t, kafka, "dlq.jobs", 2, 10)
+	if out := kafka.Output(); strings.Contains(out, "ERROR") {
+		t.Errorf("Kafka has logged an error:\n%s", out)
+	}
 
-			present.StopCleanly(t)
-			present = harness.StartGracchus(t, options)
-			req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-				{ResourceType: group, ResourceName: "jobs", ConfigNames: []string{"errors.deadletterqueue.topic.name"}},
-			}}
-			resp, err := req.RequestWith(within(t, time.Minute), franz(t, present).SeedBrokers()[0])
-			if err != nil || len(resp.Resources[0].Configs) != 1 || *resp.Resources[0].Configs[0].Value != "dlq.jobs" {
-				t.Errorf("after a restart the group has %+v, %v", resp, err)
-			}
-		})
+	gracchus.StopCleanly(t)
+	gracchus = harness.StartGracchus(t, options)
+	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: group, ResourceName: "jobs", ConfigNames: []string{"errors.deadletterqueue.topic.name"}},
+	}}
+	resp, err := req.RequestWith(within(t, time.Minute), franz(t, gracchus).SeedBrokers()[0])
+	if err != nil || len(resp.Resources[0].Configs) != 1 || *resp.Resources[0].Configs[0].Value != "dlq.jobs" {
+		t.Errorf("after a restart the group has %+v, %v", resp, err)
 	}
 }

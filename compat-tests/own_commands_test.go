@@ -94,18 +94,6 @@ func TestCommands(t *testing.T) {
 	checkWithoutNewGroups(t, brokers[0])
 }
 
-func TestCommandsWithEarlierRelease(t *testing.T) {
-	t.Parallel()
-	b := harness.StartGracchus(t, harness.Options{Binary: harness.Earlier(t, beforeFeatures), Properties: []string{"offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0"}})
-	runDocumented(t, b, `echo a | gracchus produce orders
-gracchus consume orders --group billing --from-beginning --max-messages 1  # prints: a
-gracchus group list --json  # shows "type": "classic"
-gracchus group describe billing --json  # shows "offset": 1
-gracchus group reset-offsets billing --all-topics --to-earliest --execute
-gracchus group delete billing  # prints: deleted group billing`)
-	checkWithoutNewGroups(t, b)
-}
-
 // checkWithoutNewGroups checks what the commands say to a broker that has only classic groups, and the topic orders.
 func checkWithoutNewGroups(t *testing.T, b *harness.Broker) {
 	t.Helper()

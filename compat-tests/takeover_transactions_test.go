@@ -35,28 +35,17 @@ func TestTakeOverTransactions(t *testing.T) {
 	l.turn(t, "Kafka at last", harness.StartKafka, true)
 }
 
-// TestHandBackVersion2Transactions is TestTakeOverTransactions with version 2 transactions on the present
-// release. Brokers without that version take them over, after a clean stop and after kill -9. The
-// present release continues theirs in version 2.
+// TestHandBackVersion2Transactions is TestTakeOverTransactions with version 2 transactions on Gracchus.
+// Kafka 3.9.2 lacks that version. It takes them over after a clean stop and after kill -9. Gracchus
+// continues Kafka's in version 2.
 func TestHandBackVersion2Transactions(t *testing.T) {
 	t.Parallel()
-	for name, start := range map[string]func(harness.TB, harness.Options) *harness.Broker{
-		"Kafka": harness.StartKafka,
-		beforeFeatures: func(t harness.TB, o harness.Options) *harness.Broker {
-			o.Binary = harness.Earlier(t, beforeFeatures)
-			return harness.StartGracchus(t, o)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			l := newTransactionsLedger(t)
-			for round := 1; round <= harness.FromEnvironment(t, "TAKEOVER_TRANSACTIONS_ROUNDS", 2); round++ {
-				l.version2 = true
-				l.turn(t, fmt.Sprintf("round %d, Gracchus", round), harness.StartGracchus, round%2 > 0)
-				l.version2 = false
-				l.turn(t, fmt.Sprintf("round %d, %s", round, name), start, true)
-			}
-		})
+	l := newTransactionsLedger(t)
+	for round := 1; round <= harness.FromEnvironment(t, "TAKEOVER_TRANSACTIONS_ROUNDS", 2); round++ {
+		l.version2 = true
+		l.turn(t, fmt.Sprintf("round %d, Gracchus", round), harness.StartGracchus, round%2 > 0)
+		l.version2 = false
+		l.turn(t, fmt.Sprintf("round %d, Kafka", round), harness.StartKafka, true)
 	}
 }
 

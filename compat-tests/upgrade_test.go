@@ -11,47 +11,38 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// firstRelease is the commit with which the promises of docs/reference/compatibility.md begin.
-const firstRelease = "47e228f"
-
-// TestUpgrade replaces the first release by the present one, one broker after the other, and then goes back.
-// After each step all records, offsets and transactions are there, and clients can go on. So an upgrade needs
-// no confirmation: the first release opens whatever the present one writes.
-func TestUpgrade(t *testing.T) {
+// TestUpgradeOfOneBroker replaces the previous release by the present one, and then goes back. The broker has the embedded
+// ZooKeeper. After each step all records, offsets and transactions are there, and clients can go on. So an upgrade needs no
+// confirmation: the previous release opens whatever the present one writes. TestUpgrade in ./cluster has three brokers.
+func TestUpgradeOfOneBroker(t *testing.T) {
 	t.Parallel()
-	old := harness.Earlier(t, firstRelease)
-	for name, c := range map[string]*smallCluster{
-		"one broker with the embedded ZooKeeper": {brokers: make([]*harness.Broker, 1)},
-		"three brokers":                          {brokers: make([]*harness.Broker, 3), zookeeper: harness.ZooKeeper(t)},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			c.t, c.dir, c.binary = t, t.TempDir(), old
-			c.start(1, 2, 3)
-			c.create("orders")
-			c.create("transactions")
-			written := 0
-			step := func() {
-				t.Helper()
-				c.produce("orders", written, written+smallPartitions*10)
-				written += smallPartitions * 10
-				checkTopic(t, c.brokers[0], "orders", smallPartitions, written)
-				c.transact()
-			}
-			step()
-			for _, binary := range []string{"", old} {
-				c.binary = binary
-				for id := range c.brokers {
-					c.stop(id + 1)
-					c.start(id + 1)
-					step()
-				}
-				if binary == "" {
-					c.useNewFeatures()
-				}
-			}
-		})
+	previous := harness.Previous(t)
+	c := &smallCluster{t: t, dir: t.TempDir(), brokers: make([]*harness.Broker, 1), binary: previous}
+	written := 0
+	use := func() {
+		t.Helper()
+		c.produce("orders", written, written+smallPartitions*10)
+		written += smallPartitions * 10
+		checkTopic(t, c.brokers[0], "orders", smallPartitions, written)
+		c.transact()
 	}
+	restartWith := func(binary string) {
+		t.Helper()
+		c.stop(1)
+		c.binary = binary
+		c.start(1)
+	}
+	c.start(1)
+	c.create("orders")
+	c.create("transactions")
+	use()
+
+	restartWith(harness.Binary(t))
+	use()
+	c.addUserWithQuota()
+
+	restartWith(previous)
+	use()
 }
 
 // transact commits a transaction and aborts one, as the same transactional id each time, and commits an offset.
@@ -103,8 +94,7 @@ func (c *smallCluster) transact() {
 	}
 }
 
-// useNewFeatures leaves what the first release does not know: users, quotas and moved partitions.
-func (c *smallCluster) useNewFeatures() {
+func (c *smallCluster) addUserWithQuota() {
 	c.t.Helper()
 	admin := kadm.NewClient(franz(c.t, c.brokers[0]))
 	ctx := within(c.t, time.Minute)
@@ -117,16 +107,4 @@ func (c *smallCluster) useNewFeatures() {
 	}}); err != nil {
 		c.t.Fatal(err)
 	}
-	if len(c.brokers) == 1 {
-		return
-	}
-	var move kadm.AlterPartitionAssignmentsReq
-	move.Assign("orders", 0, []int32{3, 1})
-	if _, err := admin.AlterPartitionAssignments(ctx, move); err != nil {
-		c.t.Fatal(err)
-	}
-	poller.Until(c.t, "the partition has moved", func() bool {
-		moves, err := admin.ListPartitionReassignments(ctx, kadm.TopicsSet{"orders": {0: {}}}) // without a topic, kadm asks nobody
-		return err == nil && len(moves) == 0
-	})
 }

@@ -18,9 +18,6 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// beforeFailover is the last release without fail-over.
-const beforeFailover = "473e5075"
-
 // The evidence of votes.
 const (
 	refusal = "connection refused"
@@ -162,33 +159,27 @@ func TestSecuredEviction(t *testing.T) {
 	w.finish()
 }
 
-func TestNoEvictionBesideEarlierRelease(t *testing.T) {
-	t.Parallel()
-	earlier := harness.Earlier(t, beforeFailover)
-	checkNoEviction(t, 2*harness.SessionTimeout, func(m *harness.Member) { m.UseBinary(earlier) })
-}
-
-// TestFailoverRolls replaces the brokers of the earlier rules one by one, and then back. Fail-over is off while the rules differ.
+// TestFailoverRolls replaces the brokers one by one with those of the previous release, and then back. No stop is evicted.
+// In the middle of each roll a broker crashes, and its eviction needs the votes of both releases.
 func TestFailoverRolls(t *testing.T) {
 	t.Parallel()
-	earlier := harness.Earlier(t, beforeLogComparison) // it has level 1 of the feature
+	previous := harness.Previous(t)
 	w := startEvictionWorld(t, harness.ClusterOptions{Session: steadySession})
-	for _, binary := range []string{earlier, harness.Binary(t)} {
-		for i, m := range w.cluster.Members {
-			m.Terminate(time.Minute)
-			m.UseBinary(binary)
-			m.Start()
-			w.busy.awaitProgress()
-			upTo(time.Minute).Until(t, "all replicas are in sync", w.busy.watch.allInSync)
-			if i == 0 {
-				awaitMembers(t, w.cluster, 0)
-			}
-		}
-		awaitMembers(t, w.cluster, 3)
+	replace := func(id int, binary string) {
+		m := w.cluster.Member(id)
+		m.Terminate(time.Minute)
+		m.UseBinary(binary)
+		m.Start()
+		w.busy.awaitHealthy()
+	}
+	for _, binary := range []string{previous, harness.Binary(t)} {
+		replace(1, binary)
 		victim := w.cluster.Member(2)
 		w.evict(victim, victim.Kill, refusal)
 		w.repairAll(0)
 		w.busy.awaitHealthy()
+		replace(2, binary)
+		replace(3, binary)
 	}
 	if f := w.cluster.Failover(); f.Count != 2 {
 		t.Errorf("the evictions are %+v, want those of the two crashes", f.Evictions)
@@ -234,14 +225,15 @@ func TestDemotion(t *testing.T) {
 	w.finish()
 }
 
-// checkNoEviction kills a broker while a guest without fail-over is registered. The guest is the fourth broker, so the
-// others would be enough for an eviction.
-func checkNoEviction(t *testing.T, session time.Duration, becomeGuest func(*harness.Member)) {
-	c := harness.StartCluster(t, harness.ClusterOptions{Brokers: 4, First: []int{1}, Session: session})
+// TestNoEvictionBesideKafka kills a broker while Kafka 3.9.2 is registered, which has no fail-over. Kafka is the fourth broker,
+// so the others would be enough for an eviction.
+func TestNoEvictionBesideKafka(t *testing.T) {
+	t.Parallel()
+	c := harness.StartCluster(t, harness.ClusterOptions{Brokers: 4, First: []int{1}, Session: steadySession})
 	victim, guest := c.Member(3), c.Member(4)
 	awaitMembers(t, c, 4)
 	guest.Terminate(time.Minute)
-	becomeGuest(guest)
+	guest.Replace()
 	guest.Start()
 	awaitMembers(t, c, 0)
 	before, first := c.Failover().Count, client(t, c.Addrs()[:1])
@@ -260,8 +252,6 @@ func checkNoEviction(t *testing.T, session time.Duration, becomeGuest func(*harn
 
 // TestEvictionSetups tries fail-over in other clusters. Only scripts/torture runs it.
 func TestEvictionSetups(t *testing.T) {
-	t.Run("beside Kafka", func(t *testing.T) { checkNoEviction(t, steadySession, (*harness.Member).Replace) })
-
 	t.Run("five brokers", func(t *testing.T) {
 		w := startEvictionWorld(t, harness.ClusterOptions{Brokers: 5, First: []int{1}, Session: time.Minute, DefaultTimes: true})
 		m := w.cluster.Member

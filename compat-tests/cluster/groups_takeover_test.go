@@ -20,39 +20,26 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/streamsapp"
 )
 
-// beforeKafka4Groups is a release that has only classic groups.
-const beforeKafka4Groups = "c830785"
-
 // TestGroupsHandBack hands a broker with live consumer groups, a live share group, and live and empty streams groups to a guest,
-// after a clean stop and after kill -9, and takes it back. No guest has streams groups, and only the last has the other two kinds.
+// after a clean stop and after kill -9, and takes it back. The guest is Kafka 3.9.2, which has none of these kinds.
 // The guest logs no error and has all offsets, also after it has expired old ones. Classic members continue there.
 // After the return, members of the new protocols continue, and the queue has the state that it had.
 func TestGroupsHandBack(t *testing.T) {
 	t.Parallel()
-	for _, guest := range []string{"Kafka", beforeKafka4Groups, beforeStreamsGroups} {
-		t.Run(guest, func(t *testing.T) {
-			swap := func(m *harness.Member, _ bool) { m.Replace() }
-			if guest != "Kafka" {
-				binaries := map[bool]string{true: harness.Earlier(t, guest)}
-				swap = func(m *harness.Member, toGuest bool) { m.UseBinary(binaries[toGuest]) }
-			}
-			t.Parallel()
-			properties := slices.Concat(ourTurn, streamsapp.BareProperties)
-			c := harness.StartCluster(t, harness.ClusterOptions{Brokers: 1, Session: steadySession, Properties: memberProperties(1, append(properties,
-				"offsets.retention.check.interval.ms=200", "group.consumer.session.timeout.ms=3000", "group.share.session.timeout.ms=3000",
-				// Only the topics' own settings keep their records.
-				"log.retention.ms=1", "log.retention.check.interval.ms=200",
-			)...)})
-			h := &handBack{memberWorld: newMemberWorld(t, c, c.Addrs(), "franz"), broker: c.Member(1), swap: swap, busy: map[string]int64{}}
-			h.create("busy", 2, "retention.ms=-1")
-			h.create("idle", 1, "retention.ms=-1")
-			h.create(streamedTopic, 1, "retention.ms=-1")
-			produce(t, h.client, "idle", 1, oldOffset)
-			produce(t, h.client, streamedTopic, 1, streamedEnd)
-			h.round("stop", func() { h.broker.Terminate(time.Minute) })
-			h.round("kill", func() { h.broker.Kill(); h.broker.ExpireSession() })
-		})
-	}
+	properties := slices.Concat(ourTurn, streamsapp.BareProperties)
+	c := harness.StartCluster(t, harness.ClusterOptions{Brokers: 1, Session: steadySession, Properties: memberProperties(1, append(properties,
+		"offsets.retention.check.interval.ms=200", "group.consumer.session.timeout.ms=3000", "group.share.session.timeout.ms=3000",
+		// Only the topics' own settings keep their records.
+		"log.retention.ms=1", "log.retention.check.interval.ms=200",
+	)...)})
+	h := &handBack{memberWorld: newMemberWorld(t, c, c.Addrs(), "franz"), broker: c.Member(1), busy: map[string]int64{}}
+	h.create("busy", 2, "retention.ms=-1")
+	h.create("idle", 1, "retention.ms=-1")
+	h.create(streamedTopic, 1, "retention.ms=-1")
+	produce(t, h.client, "idle", 1, oldOffset)
+	produce(t, h.client, streamedTopic, 1, streamedEnd)
+	h.round("stop", func() { h.broker.Terminate(time.Minute) })
+	h.round("kill", func() { h.broker.Kill(); h.broker.ExpireSession() })
 }
 
 // Offsets that are oldCommit old need a refresh in our turn, and expire in the guest's turn without one.
@@ -72,7 +59,6 @@ var (
 type handBack struct {
 	*memberWorld
 	broker *harness.Member
-	swap   func(m *harness.Member, toGuest bool)
 	busy   map[string]int64 // the end offsets of the topic busy
 }
 
@@ -132,7 +118,7 @@ func (h *handBack) start(guest bool) {
 		there, _, err := conn.Exists(registration)
 		return err == nil && !there
 	})
-	h.swap(h.broker, guest)
+	h.broker.Replace()
 	h.broker.Set(map[bool][]string{false: ourTurn, true: guestTurn}[guest]...)
 	h.broker.Start()
 	h.client = client(h.t, h.addrs) // the old one knows the versions of the other broker

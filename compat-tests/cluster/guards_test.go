@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -14,7 +13,6 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,31 +21,25 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// beforeGuards is a release without rules for topics, and without authors in its log.
-const beforeGuards = "b160dbec"
-
-// TestGuards upgrades three brokers with TLS, SASL and ACLs from a release without rules for topics. A super user then tries to lose
-// records with the scripts of Kafka 3.9.2, also while the controller is killed.
+// TestGuards sets a rule for topics on three brokers with TLS, SASL and ACLs. A super user then tries to lose records with the
+// scripts of Kafka 3.9.2, also while the controller is killed.
 func TestGuards(t *testing.T) {
 	t.Parallel()
-	earlier := harness.Earlier(t, beforeGuards)
-	g := &guarded{site: startSecuredSite(t, harness.ClusterOptions{Brokers: 3, Binaries: map[int]string{1: earlier, 2: earlier, 3: earlier}}, "SCRAM-SHA-256")}
+	superUsers := func(int) []string { return []string{"super.users=User:ANONYMOUS;User:mirror"} } // overrides the site's setting
+	g := &guarded{site: startSecuredSite(t, harness.ClusterOptions{Brokers: 3, PropertiesOf: superUsers}, "SCRAM-SHA-256")}
 	g.startTools()
 	g.tools.expect("kafka-configs --alter --user reader --add-config SCRAM-SHA-256=[password=secret]")
 	g.tools.expect("kafka-acls --add --allow-principal User:reader --operation Describe --topic *")
 	g.tools.expect("kafka-topics --create --topic orders --config retention.ms=86400000")
 	produce(t, g.client, "orders", 1, 10)
 
-	// The earlier release stores the rule and the ACL for a network, and obeys neither.
-	g.tools.expect(forAllBrokers + "--add-config-file " + g.file(guardRule+"topics=(orders|pay)[a-z]*", guardRule+"protect=true", guardRule+"replicas.min=3"))
-	g.tools.expect("kafka-acls --add --deny-principal User:reader --deny-host 127.0.0.0/8 --topic orders")
 	g.expectReader(nil)
-	g.upgrade(1)
-	g.expectDoctor(`WARNING +Brokers 2, 3 enforce no rules for topics`)
-	g.upgrade(2)
-	g.upgrade(3)
-	g.tools.expect("kafka-configs --describe --entity-type brokers --entity-default", `rule.money.topics=\(orders\|pay\)\[a-z\]\* sensitive=false`)
+	g.tools.expect("kafka-acls --add --deny-principal User:reader --deny-host 127.0.0.0/8 --topic orders")
 	g.expectReader(kerr.TopicAuthorizationFailed)
+
+	g.tools.expect(forAllBrokers + "--add-config-file " + g.file(guardRule+"topics=(orders|pay)[a-z]*", guardRule+"protect=true", guardRule+"replicas.min=3"))
+	g.awaitProtection()
+	g.tools.expect("kafka-configs --describe --entity-type brokers --entity-default", `rule.money.topics=\(orders\|pay\)\[a-z\]\* sensitive=false`)
 	g.tryToLoseRecords()
 
 	controller := g.awaitController()
@@ -80,12 +72,8 @@ type guarded struct {
 	tools *toolShell
 }
 
-// startTools makes the site's user a super user from the next start of each broker, and lets Kafka's tools log in as that user.
+// startTools lets Kafka's tools log in as the site's user.
 func (g *guarded) startTools() {
-	for _, m := range g.cluster.Members {
-		m.Set("super.users=User:ANONYMOUS;User:mirror")
-	}
-	g.allow(kadm.NewACLs().Topics("*").Clusters().Operations(kadm.OpAll))
 	g.awaitLogin()
 	jvm := harness.CompileJava(g.t, "kafka", "../clients/KafkaTools.java").Command("KafkaTools")
 	world := newMemberWorld(g.t, g.cluster, g.cluster.Addrs())
@@ -111,12 +99,19 @@ func (g *guarded) file(lines ...string) string {
 	return path
 }
 
-func (g *guarded) upgrade(id int) {
-	m := g.cluster.Member(id)
-	m.Terminate(time.Minute)
-	m.UseBinary("")
-	m.Start()
-	g.awaitInSync()
+// awaitProtection waits until each broker knows the rule, and would refuse a shorter retention.
+func (g *guarded) awaitProtection() {
+	shorter := []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "orders",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Value: text("1")}},
+	}}
+	for i, broker := range g.brokers {
+		upTo(time.Minute).Until(g.t, fmt.Sprint("broker ", i+1, " protects the topic"), func() bool {
+			req := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: true, Resources: shorter}
+			resp, err := req.RequestWith(g.ctx(), broker.SeedBrokers()[0])
+			return err == nil && resp.Resources[0].ErrorCode == kerr.PolicyViolation.Code
+		})
+	}
 }
 
 // expectReader waits until a user without special rights gets this error for the topic. That user may describe all topics.
@@ -178,12 +173,4 @@ func (g *guarded) awaitLog(pattern string) {
 		}
 		return regexp.MustCompile(pattern).MatchString(logs)
 	})
-}
-
-func (g *guarded) expectDoctor(pattern string) {
-	g.t.Helper()
-	said, _ := exec.Command(harness.Binary(g.t), "doctor", "--bootstrap-server", strings.Join(g.cluster.Addrs(), ",")).CombinedOutput()
-	if !regexp.MustCompile(pattern).Match(said) {
-		g.t.Errorf("doctor does not say %q:\n%s", pattern, said)
-	}
 }

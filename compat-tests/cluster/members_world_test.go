@@ -444,6 +444,27 @@ func (w *memberWorld) awaitInSync() {
 	})
 }
 
+// lead makes a broker the leader of all partitions of a topic.
+func (w *memberWorld) lead(broker int32, topic string) {
+	w.t.Helper()
+	w.await(fmt.Sprint("broker ", broker, " leads ", topic), func() bool {
+		var move kadm.AlterPartitionAssignmentsReq
+		var others kadm.TopicsSet
+		found, err := w.admin.ListTopics(w.soon(), topic)
+		found.EachPartition(func(p kadm.PartitionDetail) {
+			if p.Leader != broker {
+				move.Assign(p.Topic, p.Partition, []int32{broker, broker%3 + 1, (broker+1)%3 + 1})
+				others.Add(p.Topic, p.Partition)
+			}
+		})
+		if len(others) > 0 { // the next attempt shows the result
+			_, _ = w.admin.AlterPartitionAssignments(w.soon(), move)
+			_, _ = w.admin.ElectLeaders(w.soon(), kadm.ElectPreferredReplica, others)
+		}
+		return err == nil && found.Error() == nil && len(others) == 0
+	})
+}
+
 // expectNoErrors fails the test for each error that a broker has logged.
 func expectNoErrors(t *testing.T, m *harness.Member) {
 	t.Helper()

@@ -11,12 +11,9 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// beforeGroupCopies is the last release that stores no copies of the source's offsets.
-const beforeGroupCopies = "cf5c15fb"
-
-// TestMirrorGroupsUnderOtherCoordinators lets Kafka 3.9 and earlier releases load a compacted log with copies. Afterwards a
-// reset at the source follows, and a group that has moved is not set back.
-func TestMirrorGroupsUnderOtherCoordinators(t *testing.T) {
+// TestMirrorGroupsUnderKafka lets Kafka 3.9 load a compacted log with copies. Afterwards a reset at the source follows, and a
+// group that has moved is not set back.
+func TestMirrorGroupsUnderKafka(t *testing.T) {
 	t.Parallel()
 	const topic = "orders"
 	source := startSite(t, harness.ClusterOptions{Brokers: 1})
@@ -50,19 +47,14 @@ func TestMirrorGroupsUnderOtherCoordinators(t *testing.T) {
 		return nil
 	})
 
-	for _, other := range []func(){
-		broker.Replace,
-		func() { broker.Replace(); broker.UseBinary(harness.Earlier(t, beforeFailover)) },
-		func() { broker.UseBinary(harness.Earlier(t, beforeGroupCopies)) },
-	} {
-		restart(other)
-		target.awaitOffsets("reset", at(7))
-		target.awaitOffsets("moved", at(9))
-		target.commit("moved", at(9))
-	}
+	restart(broker.Replace)
+	target.awaitOffsets("reset", at(7))
+	target.awaitOffsets("moved", at(9))
+	target.commit("moved", at(9))
+
 	restart(func() {
 		source.commit("reset", at(4))
-		broker.UseBinary("")
+		broker.Replace()
 	})
 	target.awaitOffsets("reset", at(4))
 	m.run("promote", "--still", "1s")

@@ -16,17 +16,9 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// TestMixedDamage damages a leader whose only follower is Kafka 3.9.2, or a release without repairs. That broker must take over, provide
-// the batches for the repair, and then open the repaired logs.
+// TestMixedDamage damages a leader whose only follower is Kafka 3.9.2. Kafka must take over, provide the batches for the repair,
+// and then open the repaired logs.
 func TestMixedDamage(t *testing.T) {
-	t.Run("Kafka", func(t *testing.T) { testMixedDamage(t, (*harness.Member).Replace) })
-	t.Run("an earlier release", func(t *testing.T) {
-		earlier := harness.Earlier(t, beforeGaps)
-		testMixedDamage(t, func(m *harness.Member) { m.UseBinary(earlier) })
-	})
-}
-
-func testMixedDamage(t *testing.T, replace func(*harness.Member)) {
 	c := harness.StartCluster(t, harness.ClusterOptions{Brokers: 2, Session: steadySession, Properties: []string{
 		"log.cleaner.backoff.ms=100", "replica.fetch.backoff.ms=100", "auto.leader.rebalance.enable=false",
 	}})
@@ -64,10 +56,10 @@ func testMixedDamage(t *testing.T, replace func(*harness.Member)) {
 	}
 
 	second.Terminate(time.Minute)
-	for _, topic := range topics { // so that the other kind of broker replicates the holes, and need not compact
+	for _, topic := range topics { // so that Kafka replicates the holes, and need not compact
 		require(t, "remove the follower's log", os.RemoveAll(filepath.Join(second.Options.Dirs[0], topic+"-0")))
 	}
-	replace(second)
+	second.Replace()
 	second.Start()
 	await("broker 2 is in sync", func(p kmsg.MetadataResponseTopicPartition) bool { return len(p.ISR) == 2 && p.Leader == 1 })
 	for _, topic := range topics {
@@ -85,7 +77,7 @@ func testMixedDamage(t *testing.T, replace func(*harness.Member)) {
 	})
 
 	first.Terminate(time.Minute)
-	replace(first)
+	first.Replace()
 	first.Start()
 	await("broker 1 is in sync", func(p kmsg.MetadataResponseTopicPartition) bool { return len(p.ISR) == 2 })
 	second.Terminate(time.Minute)

@@ -17,20 +17,9 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// beforeGaps is a release that neither writes gaps nor knows the file of offset limits.
-const beforeGaps = "b160dbec"
-
 // TestMixedGaps gives a plain topic, a compacted one and the internal ones a small gap, and one of more than 2³² offsets. Kafka 3.9.2
-// or an earlier release must follow such a leader, open its log directory after a crash, compact the logs, and serve them.
+// must follow such a leader, open its log directory after a crash, compact the logs, and serve them.
 func TestMixedGaps(t *testing.T) {
-	t.Run("Kafka", func(t *testing.T) { testMixedGaps(t, (*harness.Member).Replace) })
-	t.Run("an earlier release", func(t *testing.T) {
-		earlier := harness.Earlier(t, beforeGaps)
-		testMixedGaps(t, func(m *harness.Member) { m.UseBinary(earlier) })
-	})
-}
-
-func testMixedGaps(t *testing.T, replace func(*harness.Member)) {
 	c := harness.StartCluster(t, harness.ClusterOptions{Brokers: 2, Session: steadySession, Properties: []string{
 		"offsets.topic.num.partitions=1", "offsets.topic.replication.factor=2", "transaction.state.log.num.partitions=1",
 		"transaction.state.log.replication.factor=2", "unclean.leader.election.enable=true", "log.cleaner.backoff.ms=100",
@@ -70,20 +59,20 @@ func testMixedGaps(t *testing.T, replace func(*harness.Member)) {
 	w.write()
 	w.expectEndsAbove(math.MaxUint32)
 
-	t.Log("the other kind of broker follows, and then leads")
-	replace(first)
+	t.Log("Kafka follows, and then leads")
+	first.Replace()
 	first.Start()
 	w.awaitInSync()
 	second.Kill()
 	second.ExpireSession()
 	w.check(first)
 
-	t.Log("it opens the logs that this release has written, and recovers all segments")
+	t.Log("it opens the logs that Gracchus has written, and recovers all segments")
 	require(t, "remove the recovery points", os.RemoveAll(filepath.Join(second.Options.Dirs[0], "recovery-point-offset-checkpoint")))
 	if len(glob(t, second.Options.Dirs[0], "gracchus-offset-limits")) == 0 {
 		t.Fatal("the test needs a log directory with the file of offset limits")
 	}
-	replace(second)
+	second.Replace()
 	second.Start()
 	w.awaitInSync()
 	first.Terminate(time.Minute)

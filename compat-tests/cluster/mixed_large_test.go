@@ -15,19 +15,14 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// beforeParts is the last release that needs the controller's whole state in one request.
-const beforeParts = "cf5c15fb"
-
 // The cluster has more partitions than the controller sends to Gracchus in one request.
 const absentTopics, partitionsOfAbsent = 110, 100
 
-// TestMixedLargeCluster lets Kafka 3.9.2, an earlier release and this one control a large cluster in turn. Under each of them a
-// broker restarts. Then all brokers must tell the same about all partitions.
+// TestMixedLargeCluster lets Kafka 3.9.2 and Gracchus control a large cluster in turn. Under each of them a broker restarts.
+// Then all brokers must tell the same about all partitions.
 func TestMixedLargeCluster(t *testing.T) {
-	const kafka, earlier, restarted = 2, 3, 4
-	c := harness.StartCluster(t, harness.ClusterOptions{
-		Brokers: 4, First: []int{1}, Kafka: []int{kafka}, Binaries: map[int]string{earlier: harness.Earlier(t, beforeParts)}, Session: steadySession,
-	})
+	const kafka, restarted = 2, 3
+	c := harness.StartCluster(t, harness.ClusterOptions{First: []int{1}, Kafka: []int{kafka}, Session: steadySession})
 	brokers := each(t, c)
 	producer := client(t, c.Addrs())
 	create(t, producer, "live", 4, 3, nil)
@@ -36,7 +31,7 @@ func TestMixedLargeCluster(t *testing.T) {
 	root, _, _ := strings.Cut(registration, "/brokers/")
 	writeAbsentTopics(t, conn, root)
 
-	for _, turn := range []struct{ controller, restarts int }{{restarted, earlier}, {kafka, restarted}, {1, kafka}, {earlier, restarted}, {1, restarted}} {
+	for _, turn := range []struct{ controller, restarts int }{{restarted, kafka}, {kafka, restarted}, {1, restarted}} {
 		elect(t, c, conn, root, turn.controller)
 		expectSameMetadata(t, brokers, turn.controller)
 		c.Member(turn.restarts).Terminate(time.Minute)

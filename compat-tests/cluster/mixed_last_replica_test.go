@@ -8,46 +8,32 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// beforeLogComparison is the last release whose controller knows no eligible leader replicas.
-const beforeLogComparison = "cf5c15fb"
-
-// TestMixedLastReplica lets the last replica of the ISR return with an empty disk, while the controller is Kafka 3.9.2 or
-// an earlier release. That controller elects it, and all records must still be there in the end.
+// TestMixedLastReplica lets the last replica of the ISR return with an empty disk, while the controller is Kafka 3.9.2.
+// That controller elects it, and all records must still be there in the end.
 func TestMixedLastReplica(t *testing.T) {
-	for _, controller := range []struct {
-		name    string
-		options func(t *testing.T, id int) harness.ClusterOptions
-	}{
-		{"Kafka", func(_ *testing.T, id int) harness.ClusterOptions { return harness.ClusterOptions{Kafka: []int{id}} }},
-		{"an earlier release", func(t *testing.T, id int) harness.ClusterOptions {
-			return harness.ClusterOptions{Binaries: map[int]string{id: harness.Earlier(t, beforeLogComparison)}}
-		}},
-	} {
-		start := func(t *testing.T, brokers int) *lastReplicaWorld {
-			o := controller.options(t, brokers)
-			o.Brokers, o.First, o.Session = brokers, []int{brokers}, steadySession
-			w := startLastReplica(t, o)
-			w.fill(1000, 2, 1, 2, 3)
-			return w
-		}
-		t.Run(controller.name+" without a replica", func(t *testing.T) {
-			w := start(t, 4)
-			w.emptyDiskReturnsFirst()
-			w.expectController(4)
-		})
-		t.Run(controller.name+" with the only complete log", func(t *testing.T) {
-			w := start(t, 3)
-			w.stop(3, 2, 1)
-			wipe(t, w.cluster.Member(1).Options.Dirs...)
-			shorten(t, replicaDir(w.cluster.Member(2), lastReplicaTopic, 0), 0.5)
-			w.start(3)
-			w.expectController(3)
-			w.start(1)
-			w.start(2)
-			w.check()
-			w.expectController(3)
-		})
+	start := func(t *testing.T, brokers int) *lastReplicaWorld {
+		kafka := []int{brokers}
+		w := startLastReplica(t, harness.ClusterOptions{Brokers: brokers, Kafka: kafka, First: kafka, Session: steadySession})
+		w.fill(1000, 2, 1, 2, 3)
+		return w
 	}
+	t.Run("Kafka without a replica", func(t *testing.T) {
+		w := start(t, 4)
+		w.emptyDiskReturnsFirst()
+		w.expectController(4)
+	})
+	t.Run("Kafka with the only complete log", func(t *testing.T) {
+		w := start(t, 3)
+		w.stop(3, 2, 1)
+		wipe(t, w.cluster.Member(1).Options.Dirs...)
+		shorten(t, replicaDir(w.cluster.Member(2), lastReplicaTopic, 0), 0.5)
+		w.start(3)
+		w.expectController(3)
+		w.start(1)
+		w.start(2)
+		w.check()
+		w.expectController(3)
+	})
 }
 
 // TestMixedEligibleReplicas lets Kafka 3.9.2 take over a partition whose state in ZooKeeper names eligible leader replicas.

@@ -100,9 +100,7 @@ func (w *queueWorld) start(seed int) {
 			p.start(role{group: group, topic: queueTopic, mode: "share-limit"})
 		}
 	}
-	tasks := slices.Repeat([]string{"accept"}, 50)
-	tasks[5], tasks[6], tasks[15], tasks[25], tasks[35], tasks[45] = "retry", "retry", "reject", "renew", "retry", "poison"
-	w.feed = w.startFeed(queueTopic, queuePartitions, tasks...)
+	w.feed = w.startFeed(queueTopic, queuePartitions, mixedTasks()...)
 	w.keepUp(w.feed, queueGroups...)
 	w.keyed = w.startKeyedFeed(keyedTopic, seed)
 	w.keepUpInOrder(w.keyed, orderedGroups...)
@@ -110,6 +108,13 @@ func (w *queueWorld) start(seed int) {
 		w.awaitWorking(p)
 	}
 	w.awaitInSync()
+}
+
+// mixedTasks returns tasks for a feed. Each kind occurs, and most jobs succeed at once.
+func mixedTasks() []string {
+	tasks := slices.Repeat([]string{"accept"}, 50)
+	tasks[5], tasks[6], tasks[15], tasks[25], tasks[35], tasks[45] = "retry", "retry", "reject", "renew", "retry", "poison"
+	return tasks
 }
 
 // createQueue lets a group begin at the earliest offsets, and gives it the dead letter topic dlq.GROUP.

@@ -1,33 +1,22 @@
 package cluster
 
 import (
-	"errors"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// beforeDedup is a release whose relay topics do not know relay.dedup.id.
-const beforeDedup = "eba2bc71"
-
-// TestRelayDropsDuplicates kills the leader of a relay partition that remembers ids. Then the leader comes back as
-// a release that does not know them, and leads the partition with and without the setting.
+// TestRelayDropsDuplicates kills the leader of a relay partition that remembers ids. The next leader must know them, and
+// so must the first one when it is back.
 func TestRelayDropsDuplicates(t *testing.T) {
 	t.Parallel()
-	earlier := harness.Earlier(t, beforeDedup)
 	v := startRelayVisit(t)
 	once := func(value, id string, headers ...string) *kgo.Record {
 		return relayRecord("in", 0, "out", []byte(value), append(headers, "relay.dedup.id="+id)...)
 	}
-	if message, err := v.alterWindow(kadm.SetConfig, "3600000"); err != nil {
-		t.Fatal(err, message)
-	}
+	v.setWindow("3600000")
 	for _, leader := range []int32{1, 2} {
 		v.lead("in", leader)
 		upTo(time.Minute).Until(t, "the leader has the setting", func() bool {
@@ -48,49 +37,21 @@ func TestRelayDropsDuplicates(t *testing.T) {
 	v.awaitPending(1, 0)
 	v.want("out", "a", "c", "e")
 
-	v.guest.UseBinary(earlier)
 	v.guest.Start()
-	if message, err := v.alterWindow(kadm.SetConfig, "7200000"); !errors.Is(err, kerr.InvalidConfig) || !strings.Contains(message, "relay.version 2") {
-		t.Errorf("a new window beside the earlier release: %v: %s", err, message)
-	}
 	v.lead("in", 2)
-	v.awaitPaused("dedup.window.ms")
-	if err := v.client.ProduceSync(within(t, time.Minute), once("refused", "d")).FirstErr(); !errors.Is(err, kerr.PolicyViolation) {
-		t.Errorf("the earlier release answers a record with %v", err)
-	}
-	v.lead("in", 1)
-	v.send(once("c after the visit", "c"), once("d", "d"))
-	v.awaitPending(1, 0)
-
-	v.lead("in", 2)
-	if message, err := v.alterWindow(kadm.DeleteConfig, ""); err != nil {
-		t.Fatal(err, message)
-	}
-	v.awaitPaused("a later release")
-	v.send(v.action("commit", "b"), v.to("out", "stored"))
+	v.send(once("c after the return", "c"), once("d", "d"), v.action("commit", "b"))
 	v.lead("in", 1)
 	v.awaitPending(0, 0)
-	v.want("out", "a", "b", "c", "d", "e", "stored")
+	v.want("out", "a", "b", "c", "d", "e")
 	if failed := ends(t, v.client, "failed")[0]; failed != 0 {
 		t.Errorf("%d records have failed", failed)
 	}
 }
 
-func (v *relayVisit) alterWindow(op kadm.IncrementalOp, ms string) (message string, err error) {
+func (v *relayVisit) setWindow(ms string) {
 	v.t.Helper()
-	change := []kadm.AlterConfig{{Op: op, Name: "gracchus.relay.dedup.window.ms", Value: &ms}}
+	change := []kadm.AlterConfig{{Name: "gracchus.relay.dedup.window.ms", Value: &ms}}
 	results, err := kadm.NewClient(v.brokers[0]).AlterTopicConfigs(within(v.t, time.Minute), change, "in")
-	if err != nil {
-		v.t.Fatal(err)
-	}
-	return results[0].ErrMessage, results[0].Err
-}
-
-// awaitPaused waits until the guest has paused the relay partition for a reason.
-func (v *relayVisit) awaitPaused(reason string) {
-	v.t.Helper()
-	upTo(time.Minute).Until(v.t, "the guest names "+reason, func() bool {
-		reports := relayReports(v.t.Context(), v.brokers[1], "in")
-		return len(reports) == 1 && reports[0].State == "paused" && strings.Contains(reports[0].Error, reason)
-	})
+	require(v.t, "set the window", err)
+	require(v.t, "set the window: "+results[0].ErrMessage, results[0].Err)
 }

@@ -71,10 +71,7 @@ func (w *relayWorld) round(from, to, of int) {
 		}
 	}
 	upTo(time.Minute).Until(t, "the log start has moved", func() bool { return lowestStart(t, w.client, w.topics.relay) > 0 })
-	load.finish()
-	awaitRelay(t, w.brokers, w.topics.relay, relayPartitions, "nothing is pending", relayReport.idle)
-	load.stopInstance()
-	w.check(load.book)
+	w.finish(load)
 	if _, err := kadm.NewClient(w.client).DeleteTopics(within(t, time.Minute), w.topics.names()...); err != nil {
 		t.Fatal(err)
 	}
@@ -93,6 +90,14 @@ func (w *relayWorld) createTopics() {
 		".enable=true", ".failed.topic="+n.failed, ".check.topic="+n.checks, ".check.max=100000",
 		fmt.Sprintf(".check.backoff.ms=%d,%[1]d,%[1]d,2000", checkBackoff.Milliseconds()),
 		".route."+n.orders+"=order.#", ".route."+n.europe+"=*.eu | region:eu")
+}
+
+// finish ends a load, and checks what the relay has made of its messages.
+func (w *relayWorld) finish(load *relayLoad) {
+	load.finish()
+	awaitRelay(w.t, w.brokers, w.topics.relay, relayPartitions, "nothing is pending", relayReport.idle)
+	load.stopInstance()
+	w.check(load.book)
 }
 
 func (w *relayWorld) check(book *relayBook) {

@@ -19,42 +19,27 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// beforeRelay is a release that does not know relay topics.
-const beforeRelay = "c830785"
-
-// TestRelayTakeOver replaces broker 2 by a guest that does not know relay topics. The guest follows a
+// TestRelayTakeOver replaces broker 2 by a guest that does not know relay topics: Kafka 3.9.2. The guest follows a
 // relay partition, is killed, and recovers it. Then it leads the partition, which has undecided,
 // waiting and moved records and an open batch, and hands it back. It also leads two targets.
 func TestRelayTakeOver(t *testing.T) {
 	t.Parallel()
-	for _, guest := range []string{"Kafka", beforeRelay} {
-		t.Run(guest, func(t *testing.T) {
-			replace := (*harness.Member).Replace
-			if guest == beforeRelay {
-				binary := harness.Earlier(t, beforeRelay)
-				replace = func(m *harness.Member) { m.UseBinary(binary) }
-			}
-			t.Parallel()
-			v := startRelayVisit(t)
-			v.fill()
-			v.guest.Terminate(time.Minute)
-			replace(v.guest)
-			v.guest.Start()
-			v.follow()
-			v.crash()
-			v.leadGuardedTarget()
-			v.openBatch()
-			v.lead("in", 2)
-			v.cluster.Member(3).Heal()
-			v.storeUnchecked()
-			v.askCommands()
-			if guest == "Kafka" {
-				v.refuseChange()
-			}
-			v.lead("in", 1)
-			v.finish()
-		})
-	}
+	v := startRelayVisit(t)
+	v.fill()
+	v.guest.Terminate(time.Minute)
+	v.guest.Replace()
+	v.guest.Start()
+	v.follow()
+	v.crash()
+	v.leadGuardedTarget()
+	v.openBatch()
+	v.lead("in", 2)
+	v.cluster.Member(3).Heal()
+	v.storeUnchecked()
+	v.askCommands()
+	v.refuseChange()
+	v.lead("in", 1)
+	v.finish()
 }
 
 // relayVisit is the cluster of TestRelayTakeOver. Broker 1 is the controller. The routing key of a
@@ -196,10 +181,7 @@ func (v *relayVisit) crash() {
 		m := describe(t.Context(), v.brokers[0], "in")
 		return m != nil && len(m.Brokers) == 2
 	})
-	isKafka := v.guest.Kind() == "Kafka"
-	if isKafka { // Gracchus is not ready before it has heard from the controller
-		v.guest.CutFromPeers()
-	}
+	v.guest.CutFromPeers()
 	v.guest.Start()
 	ours, err1 := batchesBetween(replicaDir(v.cluster.Member(1), "in", 0), start, end)
 	theirs, err2 := batchesBetween(replicaDir(v.guest, "in", 0), start, end)

@@ -15,9 +15,6 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/streamsapp"
 )
 
-// beforeStreamsGroups is a release that has consumer groups and share groups, but not the feature streams.version.
-const beforeStreamsGroups = "cf5c15fb"
-
 // handedApp is a streams group in a round of TestGroupsHandBack. It reads the topic streamed, and has committed oldOffset long ago.
 type handedApp struct {
 	member  *streamsapp.BareMember
@@ -94,42 +91,45 @@ func (w *memberWorld) awaitStreamed(group string, offset int64) {
 	w.await(fmt.Sprint(group, " has the offsets ", want), func() bool { return maps.Equal(w.committed(group), want) })
 }
 
-// TestStreamsGroupsBesideEarlierRelease upgrades the last broker of a cluster, and takes that back. While the earlier release
-// runs, the feature is off, and new streams groups are refused with the reason. A group that exists goes on.
-func TestStreamsGroupsBesideEarlierRelease(t *testing.T) {
+// TestStreamsGroupsBesideKafka lets Kafka 3.9.2 join a cluster, and leave it. While Kafka runs, the feature is off, and new
+// streams groups are refused with the reason. A group that exists goes on, and Kafka can load its offsets.
+func TestStreamsGroupsBesideKafka(t *testing.T) {
 	t.Parallel()
-	earlier := harness.Earlier(t, beforeStreamsGroups)
-	c := harness.StartCluster(t, harness.ClusterOptions{Session: steadySession, Binaries: map[int]string{oldBroker: earlier},
-		Properties: memberProperties(3, append([]string{"auto.leader.rebalance.enable=false", "replica.fetch.backoff.ms=100"},
-			streamsapp.BareProperties...)...)})
-	w := &releasesWorld{newMemberWorld(t, c, c.Addrs())}
+	properties := append([]string{"auto.leader.rebalance.enable=false", "replica.fetch.backoff.ms=100"}, streamsapp.BareProperties...)
+	c := harness.StartCluster(t, harness.ClusterOptions{First: []int{1}, Session: steadySession, Properties: memberProperties(3, properties...)})
+	w, guest := newMemberWorld(t, c, c.Addrs()), c.Member(3)
+	replaceGuest := func() {
+		guest.Terminate(time.Minute)
+		guest.Replace()
+		guest.Start()
+		w.awaitInSync()
+	}
 	w.create(streamedTopic, 1)
 	member := streamsapp.NewBareMember("app", streamedTopic, "first")
-	w.coordinatorAt(member.Group) // creates the topic of the offsets
-	w.lead(newBroker, offsetsTopic)
-	w.expectNoStreamsGroups()
-
-	w.restartWith("")
 	streamsapp.Settle(t, client(t, w.addrs), member)
 
-	w.restartWith(earlier)
-	w.lead(newBroker, offsetsTopic)
+	replaceGuest()
+	w.lead(1, offsetsTopic)
 	w.expectNoStreamsGroups()
 	members := client(t, w.addrs)
 	streamsapp.Settle(t, members, member)
 	member.Commit(t, members, 1)
 
-	w.lead(oldBroker, offsetsTopic)
+	w.lead(int32(guest.ID), offsetsTopic)
 	w.awaitStreamed(member.Group, 1)
-	expectNoErrors(t, c.Member(oldBroker))
+	expectNoErrors(t, guest)
+
+	replaceGuest()
+	w.awaitFeatures(true)
+	streamsapp.Settle(t, client(t, w.addrs), streamsapp.NewBareMember("new", streamedTopic, "first"))
 }
 
-// expectNoStreamsGroups checks that a new broker announces no streams groups. As the coordinator, it refuses the first member of one.
-func (w *releasesWorld) expectNoStreamsGroups() {
+// expectNoStreamsGroups checks that broker 1 announces no streams groups. As the coordinator, it refuses the first member of one.
+func (w *memberWorld) expectNoStreamsGroups() {
 	w.t.Helper()
 	w.await("streams.version is off", func() bool {
-		levels := w.featureLevels(w.client.SeedBrokers()[newBroker-1])
-		return levels["group.version"] > 0 && levels["streams.version"] == 0
+		levels := w.featureLevels(w.client.SeedBrokers()[0])
+		return levels != nil && levels["streams.version"] == 0
 	})
 	err := streamsapp.NewBareMember("new", streamedTopic, "first").Heartbeat(within(w.t, time.Minute), client(w.t, w.addrs))
 	if !errors.Is(err, kerr.UnsupportedVersion) || !strings.Contains(err.Error(), "streams.version") {

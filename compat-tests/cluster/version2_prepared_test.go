@@ -15,65 +15,57 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// TestOlderCoordinatorOfVersion2Transactions moves the coordinator to a broker without version 2, while a
+// TestOlderCoordinatorOfVersion2Transactions moves the coordinator to Kafka 3.9.2, which lacks version 2, while a
 // transaction is prepared and its partition is offline. That broker must complete it. Another version 2
 // producer goes on with that coordinator, and its transactions must not mix, although they keep their epoch.
 // It cannot add a partition that the older broker leads.
 func TestOlderCoordinatorOfVersion2Transactions(t *testing.T) {
 	t.Parallel()
-	for name, change := range map[string]func(*testing.T, *harness.Member){
-		"Kafka":   func(_ *testing.T, m *harness.Member) { m.Replace() },
-		"c830785": func(t *testing.T, m *harness.Member) { m.UseBinary(harness.Earlier(t, "c830785")) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			c := harness.StartCluster(t, harness.ClusterOptions{Session: steadySession, Properties: []string{"auto.leader.rebalance.enable=false"}})
-			coordinator, leader, older := c.Member(1), c.Member(2), c.Member(3)
-			admin := client(t, c.Addrs(), forgetsBrokers)
-			createOn(t, admin, transactionsTopic, 1, 1, 3)
-			createOn(t, admin, "ours", faultPartitions, 2)
-			createOn(t, admin, "older", 1, 3)
-			prepared, living := newTransactor(t, c, "prepared"), newTransactor(t, c, "living")
-			prepared.must(prepared.write("ours", "prepared"))
-			living.must(living.write("ours", "before"), living.end(kgo.TryCommit))
+	c := harness.StartCluster(t, harness.ClusterOptions{Session: steadySession, Properties: []string{"auto.leader.rebalance.enable=false"}})
+	coordinator, leader, older := c.Member(1), c.Member(2), c.Member(3)
+	admin := client(t, c.Addrs(), forgetsBrokers)
+	createOn(t, admin, transactionsTopic, 1, 1, 3)
+	createOn(t, admin, "ours", faultPartitions, 2)
+	createOn(t, admin, "older", 1, 3)
+	prepared, living := newTransactor(t, c, "prepared"), newTransactor(t, c, "living")
+	prepared.must(prepared.write("ours", "prepared"))
+	living.must(living.write("ours", "before"), living.end(kgo.TryCommit))
 
-			older.Terminate(time.Minute)
-			change(t, older)
-			older.Start()
-			upTo(time.Minute).Until(t, "the older broker has the transaction log", func() bool {
-				m := describe(t.Context(), admin, transactionsTopic)
-				return m != nil && len(m.Topics[0].Partitions) == 1 && len(m.Topics[0].Partitions[0].ISR) == 2
-			})
-			leader.Terminate(time.Minute)
-			ended := make(chan error, 1)
-			go func() { ended <- prepared.end(kgo.TryCommit) }()
-			awaitState(t, admin, "prepared", "PrepareCommit in epoch 1")
-			coordinator.Terminate(time.Minute)
-			if err := <-ended; !errors.Is(err, kerr.ProducerFenced) {
-				t.Errorf("the repeated EndTxn has the error %v, want ProducerFenced", err)
-			}
-			leader.Start()
-			awaitState(t, admin, "prepared", "CompleteCommit in epoch 1")
+	older.Terminate(time.Minute)
+	older.Replace()
+	older.Start()
+	upTo(time.Minute).Until(t, "the older broker has the transaction log", func() bool {
+		m := describe(t.Context(), admin, transactionsTopic)
+		return m != nil && len(m.Topics[0].Partitions) == 1 && len(m.Topics[0].Partitions[0].ISR) == 2
+	})
+	leader.Terminate(time.Minute)
+	ended := make(chan error, 1)
+	go func() { ended <- prepared.end(kgo.TryCommit) }()
+	awaitState(t, admin, "prepared", "PrepareCommit in epoch 1")
+	coordinator.Terminate(time.Minute)
+	if err := <-ended; !errors.Is(err, kerr.ProducerFenced) {
+		t.Errorf("the repeated EndTxn has the error %v, want ProducerFenced", err)
+	}
+	leader.Start()
+	awaitState(t, admin, "prepared", "CompleteCommit in epoch 1")
 
-			want := []string{"prepared", "before"}
-			for i := range 60 {
-				commit := i%2 == 1
-				if living.must(living.write("ours", fmt.Sprint(i)), living.end(kgo.TransactionEndTry(commit))); commit {
-					want = append(want, fmt.Sprint(i))
-				}
-			}
-			awaitState(t, admin, "living", "CompleteCommit in epoch 1")
-			var got []string
-			for _, r := range readCommitted(t, []string{leader.Addr}, "ours") {
-				got = append(got, string(r.Value))
-			}
-			if !slices.Equal(got, want) {
-				t.Errorf("the committed records are %q, want %q", got, want)
-			}
-			if err := living.write("older", "refused"); !errors.Is(err, kerr.TransactionAbortable) {
-				t.Errorf("a record for the older broker has the error %v, want TransactionAbortable", err)
-			}
-		})
+	want := []string{"prepared", "before"}
+	for i := range 60 {
+		commit := i%2 == 1
+		if living.must(living.write("ours", fmt.Sprint(i)), living.end(kgo.TransactionEndTry(commit))); commit {
+			want = append(want, fmt.Sprint(i))
+		}
+	}
+	awaitState(t, admin, "living", "CompleteCommit in epoch 1")
+	var got []string
+	for _, r := range readCommitted(t, []string{leader.Addr}, "ours") {
+		got = append(got, string(r.Value))
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the committed records are %q, want %q", got, want)
+	}
+	if err := living.write("older", "refused"); !errors.Is(err, kerr.TransactionAbortable) {
+		t.Errorf("a record for the older broker has the error %v, want TransactionAbortable", err)
 	}
 }
 

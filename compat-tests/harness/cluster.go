@@ -15,7 +15,7 @@ type ClusterOptions struct {
 	Brokers    int                   // 0 means 3
 	Kafka      []int                 // ids of the brokers that run Kafka
 	Release    string                // of these brokers, see Options; with a KRaft release, all brokers must run Kafka
-	Binaries   map[int]string        // other builds of Gracchus by broker id, see Earlier
+	Binaries   map[int]string        // other builds of Gracchus by broker id, see Previous
 	First      []int                 // ids of brokers to start first; the others start when these are ready and one of them is the controller
 	Embedded   bool                  // run the ZooKeeper inside broker 1
 	Own        Ensemble              // use this ZooKeeper, which the test may stop and start
@@ -52,7 +52,7 @@ type Cluster struct {
 	t       TB
 	servers []string // of ZooKeeper
 	chroot  string
-	times   []string // properties that only this release has
+	times   []string // properties that only Gracchus has
 }
 
 // Member is a broker of a cluster. Clients connect to Broker.Addr.
@@ -239,7 +239,7 @@ func (m *Member) Launch() {
 	launch, o := LaunchGracchus, m.options
 	if m.kafka {
 		launch = launchKafka
-	} else if o.Binary == "" {
+	} else {
 		o.Properties = slices.Concat(m.cluster.times, o.Properties)
 	}
 	m.Broker = launch(m.cluster.t, o)
@@ -251,7 +251,7 @@ func (m *Member) Launch() {
 // from the next start on.
 func (m *Member) Replace() { m.kafka = !m.kafka }
 
-// UseBinary makes another build of Gracchus run here from the next start on. See [Earlier].
+// UseBinary makes another build of Gracchus run here from the next start on. See [Previous].
 func (m *Member) UseBinary(binary string) { m.options.Binary = binary }
 
 // Upgrade makes Kafka 3.9.2 run here from the next start on, in place of an older release.

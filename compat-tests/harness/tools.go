@@ -93,10 +93,10 @@ func NeedClone(t TB) {
 	}
 }
 
-// Earlier returns the broker of an earlier commit. It needs the history of the repository.
-func Earlier(t TB, commit string) string {
+// Previous returns the broker of the previous release. It needs the history of the repository.
+func Previous(t TB) string {
 	t.Helper()
-	return Fetch(t, "gracchus-"+commit)
+	return Fetch(t, "previous-release")
 }
 
 // Kafka returns a command of scripts/kafka.

@@ -65,6 +65,17 @@ func TestChartOnAPIServer(t *testing.T) {
 		refusal(t, "data-kafka-1 belongs to a further broker")(r.tryUpgrade("--no-hooks"))
 	})
 
+	// With --reuse-values, Helm takes the defaults of the previous chart, which lack each value that is newer.
+	t.Run("values of the previous chart", func(t *testing.T) {
+		r := c.newRelease(t, "previous", "brokers=3", "zookeeper.servers=1", "declared.topics.orders.partitions=1")
+		r.chart = harness.Fetch(t, "previous-chart")
+		r.must(r.tryUpgrade("--no-hooks"))
+		r.chart, r.values = "", nil
+		r.must(r.tryUpgrade("--no-hooks", "--reuse-values"))
+		shows(t, r.kubectl("get", "statefulset", "kafka", "-o", "jsonpath=replicas={.spec.replicas}"), "replicas=3")
+		shows(t, r.must(r.try(c.helm, "", "get", "hooks", r.name)), "name: kafka-apply", "--start-timeout=600s", "memory: 1Gi")
+	})
+
 	t.Run("upgrades", func(t *testing.T) {
 		r := c.newRelease(t, "upgrades", "brokers=3", "zookeeper.servers=3")
 		upgrade := func(values string) (string, error) { return r.tryUpgrade("--no-hooks", "--set", values) }

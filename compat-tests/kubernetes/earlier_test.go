@@ -29,7 +29,13 @@ func TestKubernetesEarlierChart(t *testing.T) {
 		})
 	}
 	r.chart, r.values, r.flags = "", nil, []string{"--reuse-values"}
-	roll("only the chart", " 0.0.1", func() { r.upgrade("image.tag=0.0.1") })
+	load.step("only the chart", func() {
+		// This restarts the brokers only if the chart gives them other pods than the previous one.
+		if fewest := r.fewestReady(func() { r.upgrade("image.tag=0.0.1") }); fewest < 2 {
+			t.Errorf("only the chart: the fewest ready brokers were %d, want at least 2", fewest)
+		}
+		shows(t, r.gracchus("version"), " 0.0.1")
+	})
 	roll("upgrade", " 0.1.0", func() { r.upgrade("image.tag=0.1.0") })
 	roll("mutual TLS", " 0.1.0", func() {
 		r.upgrade(`properties.ssl\.client\.auth=required`, `properties.ssl\.principal\.mapping\.rules=RULE:^CN=([a-z]+).*$/$1/`)

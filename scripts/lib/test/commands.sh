@@ -28,7 +28,7 @@ get_tools() {
   local status=0 what tools=(kafka clients-4 kcat)
   if need_all_tools; then
     tools+=(kafka-4.3 kafka-4.4 kafka-tests streams-4.3 tiered-plugin seaweedfs python half-java half-python sqlite openssl
-      curl ip kerberos prometheus chromium helm kubernetes-api debian systemd gracchus-{47e228f,c830785,eba2bc71,473e5075,cf5c15fb})
+      curl ip kerberos prometheus chromium helm kubernetes-api debian systemd previous-release previous-chart)
   fi
   go -C compat-tests mod download && go build -o "$GRACCHUS_BINARY" . || status=1
   for what in "${tools[@]}"; do
@@ -171,7 +171,7 @@ run() {
     ;;
   mixed)
     part "beside Kafka" compat \
-      -run 'TestMixed$/Kafka|TestMixedLastReplica/Kafka|TestMixedGaps/Kafka|TestMixedDamage/Kafka|TestMixedEligibleReplicas|TestMixedLargeCluster|TestReplacement|TestPowerLossUnderKafka' ./cluster
+      -run 'TestMixed$/Kafka|TestMixed(LastReplica|Gaps|Damage|EligibleReplicas|LargeCluster)|TestReplacement|TestPowerLossUnderKafka' ./cluster
     ;;
   tiered) part "tiered storage" compat -parallel 3 -run TestTiered -skip TestTieredReplacement ./cluster ;;
   mirror)
