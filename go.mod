@@ -12,7 +12,6 @@ require (
 	github.com/go-jose/go-jose/v4 v4.1.9 // signatures of tokens
 	github.com/go-zookeeper/zk v1.0.4 // tests: a client of the embedded ZooKeeper
 	github.com/golang/snappy v1.0.0 // a strict snappy decoder in assembly
-	github.com/google/jsonschema-go v0.4.4 // compares records with JSON Schemas
 	github.com/jcmturner/gokrb5/v8 v8.4.4 // Kerberos: encryption and messages
 	github.com/johannesboyne/gofakes3 v1.4.0 // tests: an S3 server
 	github.com/klauspost/compress v1.21.1 // gzip, snappy, zstd
@@ -34,7 +33,7 @@ require (
 	golang.org/x/sys v0.51.0 // open-file-description locks, statfs, fallocate
 	golang.org/x/term v0.49.0 // passwords that are typed
 	golang.org/x/text v0.45.0 // byte order marks and UTF-16
-	google.golang.org/genproto v0.0.0-20250603155806-513f23925822 // tests: the source of the built-in files of google/type
+	google.golang.org/genproto v0.0.0-20261221170044-6871568f69e5 // tests: the source of the built-in files of google/type
 	google.golang.org/protobuf v1.36.12 // decodes Protobuf records
 	gopkg.in/ini.v1 v1.68.0 // AWS's profiles; minio-go uses it too
 )

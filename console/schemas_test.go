@@ -82,9 +82,9 @@ func (c *cluster) wantsInList(path string, parts ...string) {
 func TestDecodedMessages(t *testing.T) {
 	c := startCluster(t)
 	mock := schemastest.Start(t, false)
-	mock.Add(99, schemastest.Schema{Type: "JSON", Schema: `{"required":["a"]}`})
+	mock.Add(99, schemastest.Schema{Schema: `{"type":"record","name":"R","fields":[{"name":"b","type":"string"}]}`})
 	c.createTopic("orders", 1, nil)
-	values := [][]byte{mock.Records["avro"], mock.Records["protobuf"], mock.Records["json"], mock.Records["avro"][:20], schemastest.Frame(99, `{"b":"<b>"}`), []byte("plain")}
+	values := [][]byte{mock.Records["avro"], mock.Records["protobuf"], mock.Records["json"], mock.Records["avro"][:20], schemastest.Frame(99, "\x06<b>rest"), []byte("plain")}
 	var records []*kgo.Record
 	for _, value := range values {
 		records = append(records, &kgo.Record{Topic: "orders", Value: value})
@@ -106,7 +106,7 @@ func TestDecodedMessages(t *testing.T) {
 	c.wants(message+"0", "Avro 2", `&#34;total&#34;: &#34;-19.90&#34;`, "&#34;order-17&#34;", "Its bytes: 00000000 00 00 00 00 05")
 	c.wants(message+"0&as=hex", "00000000 00 00 00 00 02")
 	c.wants(message+"3", "does not fit schema 2", "00000000 00 00 00 00 02")
-	c.wants(message+"4", "does not fit schema 99: required", `&#34;b&#34;: &#34;&lt;b&gt;&#34;`)
+	c.wants(message+"4", "does not fit schema 99: its last field ends", `&#34;b&#34;: &#34;&lt;b&gt;&#34;`)
 	c.wantsInList("/messages?topic=orders&text=19.90", "Tiberius", "Some messages were only searched as bytes, because the record does not fit")
 	for query, want := range map[string][]int{"text=19.90": {0}, "text=PAID": {0, 1}, "key=order-17": {0}, "key=order": nil} {
 		if got := c.offsetsFound("topic=orders&" + query); !slices.Equal(got, want) {

@@ -130,9 +130,6 @@ func (w Writer) schema(name string, d *schemas.Decoded) {
 	if d.Err != nil && !errors.Is(d.Err, schemas.ErrNoRegistry) {
 		w.Content("error", []byte(d.Err.Error()))
 	}
-	if d.Unchecked != nil { // why the record was not compared with its schema
-		w.Content("warning", []byte(d.Unchecked.Error()))
-	}
 	w.Out.WriteByte('}')
 	if d.JSON != nil {
 		w.Out.WriteString(`,"` + name + `Decoded":`)

@@ -10,12 +10,12 @@ import (
 // example is a record with a schema that a registry accepts.
 type example struct {
 	name, schema, payload string
-	want                  string   // a part of the JSON, the error and the warning
+	want                  string   // a part of the JSON and the error
 	references            []string // names and texts in turn
 }
 
-// fits is the result for a record without an error or a warning.
-func fits(json string) string { return json + " <nil> <nil>" }
+// fits is the result for a record without an error.
+func fits(json string) string { return json + " <nil>" }
 
 func testExamples(t *testing.T, kind string, examples []example) {
 	mock := schemastest.Start(t, false)

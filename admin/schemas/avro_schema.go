@@ -11,98 +11,75 @@ import (
 	"github.com/twmb/avro"
 )
 
-// This file prepares Avro schemas from a schema registry for the library twmb/avro, which decodes the records. The library is
-// stricter than registries are, so it gets a simplified schema, in three steps:
-//
-//  1. rewrite drops all that decoding does not need. It moves each named type (record, enum, fixed) to a list of definitions,
-//     and leaves an avroUse in its place.
-//  2. link numbers the definitions T0, T1 and so on, and points each avroUse to its definition.
-//  3. joinAvro joins the definitions and the main type in one schema, and lets the library parse it.
+type jsonObject = map[string]any
 
 // newAvro parses a schema together with the schemas that it refers to.
 func newAvro(s *sources) (codec, error) {
-	w := avroRewriter{firstIndex: map[string]int{}}
+	w := avroRewriter{numbers: map[string]string{}, defined: map[string]jsonObject{}, types: []jsonObject{}}
 	var mainType any
-	for _, one := range s.texts {
-		const jsonLevelsPerRecord = 3 // the record, its list of fields, and a field
-		if depth, _ := measureJSON([]byte(one.text)); depth > jsonLevelsPerRecord*maxDepth {
-			return nil, errDepth
-		}
-		schema, err := parseJSON(one.text)
+	for _, one := range s.texts { // the last one is the main schema
+		var schema any
+		d := json.NewDecoder(strings.NewReader(one.text))
+		d.UseNumber() // a default may be too large for a float64
+		err := d.Decode(&schema)
 		if err != nil {
 			return nil, fmt.Errorf("it is no JSON: %w", err)
 		}
-		mainType, err = w.rewrite(schema, "") // the last text is the main schema, so the last round sets the right mainType
+		mainType, err = w.rewrite(schema, "", 0)
 		if err != nil {
 			return nil, err
 		}
 	}
-	typeDefinitions, err := w.link()
-	if err != nil {
-		return nil, err
+	for name := range w.numbers {
+		if w.defined[name] == nil {
+			return nil, fmt.Errorf("neither it nor its references define the type %q", strings.TrimPrefix(name, "."))
+		}
 	}
-	return joinAvro(typeDefinitions, mainType)
+	return joinAvro(w.types, mainType)
 }
 
-// joinAvro lets the library parse all types as one schema, because its own support for references takes quadratic time and memory.
-// That schema is a record with two fields:
-//   - "types" only defines the named types. It is a union with null, and avroCodec.decode supplies the byte that selects null.
-//   - "value" has the main type.
-func joinAvro(typeDefinitions []jsonObject, mainType any) (codec, error) {
+// joinAvro lets the library parse the record Whole, which avroCodec describes.
+func joinAvro(types []jsonObject, mainType any) (codec, error) {
 	text, err := json.Marshal(jsonObject{
 		"type": "record",
 		"name": "Whole",
 		"fields": []jsonObject{
-			{"name": "types", "type": []any{"null", jsonObject{"type": "record", "name": "Types", "fields": typeDefinitions}}},
+			{"name": "types", "type": []any{"null", jsonObject{"type": "record", "name": "Types", "fields": types}}},
 			{"name": "value", "type": mainType},
 		},
 	})
 	if err != nil {
 		return nil, err
 	}
-	c := &avroCodec{named: map[string]*avro.SchemaNode{}}
-	c.schema, err = avro.Parse(string(text), avro.WithLaxNames(nil)) // accepts names that Avro's own rules forbid
+	c := &avroCodec{named: map[string]*avro.SchemaNode{}, fieldNames: map[string][]string{}}
+	c.schema, err = avro.Parse(string(text),
+		avro.WithLaxNames(nil), // registries accept names that Avro forbids
+		avro.CustomType{AvroType: "record", Decode: c.showRecord},
+		avro.CustomType{LogicalType: ownLogicalType, Decode: showLogical})
 	if err != nil {
 		return nil, err
 	}
 	whole := c.schema.Root()
-	typesField, valueField := &whole.Fields[0], &whole.Fields[1]
-	typesRecord := &typesField.Type.Branches[1] // the branch after "null"
-	for i := range typesRecord.Fields {
-		definition := &typesRecord.Fields[i]
+	c.root = &whole.Fields[1].Type
+	typesRecord := whole.Fields[0].Type.Branches[1]
+	for _, definition := range typesRecord.Fields {
 		c.named[definition.Name] = &definition.Type
+		for _, field := range definition.Type.Fields {
+			c.fieldNames[definition.Name] = append(c.fieldNames[definition.Name], field.Name)
+		}
 	}
-	c.root = &valueField.Type
 	return c, nil
 }
 
-// avroRewriter reduces a schema to what is needed to read a record.
+// avroRewriter reduces a schema to what is needed to read a record, because the library is stricter than registries are. It
+// refuses invalid defaults, for example, and valid ones can double their size with each level of nesting.
 //
-// It drops default values, for two reasons. The library would encode them, which can double their size with each level of nesting.
-// And it would refuse invalid defaults, which registries accept.
-//
-// It also gives each record, enum and fixed type a numbered name, so that the library's rules for names cannot refuse a schema.
+// Each record, enum and fixed type moves to the list types. It is called T0, T1 and so on, so that no namespaces remain.
 type avroRewriter struct {
-	definitions []avroDefinition
-	firstIndex  map[string]int // by full name: the index of its first definition
-	uses        []*avroUse
+	numbers map[string]string     // the new names, by the full names
+	defined map[string]jsonObject // by the full names
+	types   []jsonObject          // the fields of the record Types
 }
-
-type avroDefinition struct {
-	name   string
-	schema jsonObject
-}
-
-// avroUse is a place that names a type, which may be defined later. link replaces the name by the number of the definition.
-// In JSON, an avroUse is the numbered name, such as "T3".
-type avroUse struct {
-	namespace, name string
-	number          int
-}
-
-func (u *avroUse) MarshalText() ([]byte, error) { return []byte(avroName(u.number)), nil }
-
-func avroName(number int) string { return "T" + strconv.Itoa(number) }
 
 // fullAvroName returns the full name of a type. The result always contains a dot, also for an empty namespace.
 func fullAvroName(namespace, name string) string {
@@ -112,140 +89,120 @@ func fullAvroName(namespace, name string) string {
 	return namespace + "." + name
 }
 
-// rewrite returns the simplified form of a parsed schema. namespace is that of the enclosing record.
-func (w *avroRewriter) rewrite(schema any, namespace string) (_ any, err error) {
+// rewrite returns the reduced form of a parsed schema. namespace is that of the enclosing record.
+func (w *avroRewriter) rewrite(schema any, namespace string, depth int) (_ any, err error) {
+	const levelsPerRecord = 3 // as in a field with a union that has an array of records
+	if depth > levelsPerRecord*maxDepth {
+		return nil, errDepth
+	}
 	switch s := schema.(type) {
 	case string:
 		switch s {
 		case "null", "boolean", "int", "long", "float", "double", "bytes", "string":
 			return s, nil
 		}
-		return w.use(namespace, s)
+		name := fullAvroName(namespace, s)
+		if bare := fullAvroName("", s); w.numbers[name] == "" && w.numbers[bare] != "" { // the type has no namespace
+			name = bare
+		}
+		return w.number(name)
 	case []any: // a union
 		for i := 0; i < len(s) && err == nil; i++ {
-			s[i], err = w.rewrite(s[i], namespace)
+			s[i], err = w.rewrite(s[i], namespace, depth+1)
 		}
 		return s, err
 	case jsonObject:
 		kind, _ := s["type"].(string)
 		slim := jsonObject{"type": kind}
+		keepLogicalType(s, slim)
 		switch kind {
 		case "record", "error", "enum", "fixed":
-			return w.define(s, kind, namespace)
+			return w.define(s, slim, namespace, depth)
 		case "array":
-			slim["items"], err = w.rewrite(s["items"], namespace)
+			slim["items"], err = w.rewrite(s["items"], namespace, depth+1)
 		case "map":
-			slim["values"], err = w.rewrite(s["values"], namespace)
+			slim["values"], err = w.rewrite(s["values"], namespace, depth+1)
 		case "int", "long", "bytes":
-			keepLogicalType(s, slim)
 		default: // the object only wraps another type, as in {"type": "string"}
-			return w.rewrite(s["type"], namespace)
+			return w.rewrite(s["type"], namespace, depth+1)
 		}
 		return slim, err
 	}
 	return nil, errors.New("a type is missing, or is no name, list or object")
 }
 
-// use returns a placeholder for a named type, and remembers it for link.
-func (w *avroRewriter) use(namespace, name string) (*avroUse, error) {
-	if len(name) > maxName {
-		return nil, errLongName
+// number returns the new name of a type, which may be defined later.
+func (w *avroRewriter) number(fullName string) (string, error) {
+	if len(fullName) > maxName {
+		return "", errLongName
 	}
-	if len(w.uses) == maxValues {
-		return nil, errors.New("it names types more than 100,000 times")
+	if w.numbers[fullName] == "" {
+		w.numbers[fullName] = "T" + strconv.Itoa(len(w.numbers))
 	}
-	u := &avroUse{namespace: namespace, name: name}
-	w.uses = append(w.uses, u)
-	return u, nil
+	return w.numbers[fullName], nil
 }
 
-// define adds a named type to the definitions, and returns a placeholder for it.
-func (w *avroRewriter) define(s jsonObject, kind, namespace string) (*avroUse, error) {
+// define completes slim, the reduced form of the named type s, and returns its new name. Several schemas may define the same type.
+func (w *avroRewriter) define(s, slim jsonObject, namespace string, depth int) (any, error) {
 	if own, has := s["namespace"].(string); has {
 		namespace = own
 	}
 	name, _ := s["name"].(string)
 	name = fullAvroName(namespace, name)
-	if len(name) > maxName {
-		return nil, errLongName
+	number, err := w.number(name)
+	if err != nil {
+		return nil, err
 	}
-	slim := jsonObject{"type": kind}
-	switch kind {
+	slim["name"] = number
+	switch slim["type"] {
 	case "enum":
 		slim["symbols"] = s["symbols"]
 	case "fixed":
 		slim["size"] = s["size"]
-		keepLogicalType(s, slim)
 	default: // a record, or an "error", which is encoded like one
-		fields, isList := s["fields"].([]any)
-		if !isList {
-			return nil, fmt.Errorf("the record %q has no list of fields", strings.TrimPrefix(name, "."))
-		}
-		recordNamespace := name[:strings.LastIndexByte(name, '.')]
-		if err := w.rewriteFields(fields, recordNamespace); err != nil {
+		slim["type"] = "record"
+		slim["fields"], err = w.rewriteFields(s["fields"], name[:strings.LastIndexByte(name, '.')], depth+1)
+		if err != nil {
 			return nil, err
 		}
-		slim["type"] = "record"
-		slim["fields"] = fields
 	}
-	if _, has := w.firstIndex[name]; !has {
-		w.firstIndex[name] = len(w.definitions)
+	if earlier := w.defined[name]; earlier == nil {
+		w.defined[name] = slim
+		w.types = append(w.types, jsonObject{"name": number, "type": slim})
+	} else if !reflect.DeepEqual(earlier, slim) {
+		return nil, fmt.Errorf("it has two different types with the name %q", strings.TrimPrefix(name, "."))
 	}
-	w.definitions = append(w.definitions, avroDefinition{name, slim})
-	return w.use("", name)
+	return number, nil
 }
 
-// rewriteFields simplifies the fields of a record in place.
-func (w *avroRewriter) rewriteFields(fields []any, namespace string) error {
+func (w *avroRewriter) rewriteFields(list any, namespace string, depth int) ([]any, error) {
+	fields, isList := list.([]any)
+	if !isList {
+		return nil, errors.New("a record has no list of fields")
+	}
 	for i := range fields {
 		field, _ := fields[i].(jsonObject)
 		if name, _ := field["name"].(string); len(name) > maxName {
-			return errLongName
+			return nil, errLongName
 		}
-		rewritten, err := w.rewrite(field["type"], namespace)
+		rewritten, err := w.rewrite(field["type"], namespace, depth)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		fields[i] = jsonObject{"name": field["name"], "type": rewritten}
-	}
-	return nil
-}
-
-// link resolves each use of a type to its definition, and returns one field for each defined type. Several schemas may define
-// the same type, if their definitions are equal.
-func (w *avroRewriter) link() ([]jsonObject, error) {
-	for _, u := range w.uses {
-		number, found := w.firstIndex[fullAvroName(u.namespace, u.name)]
-		if !found { // the type may have no namespace
-			number, found = w.firstIndex[fullAvroName("", u.name)]
-		}
-		if !found {
-			return nil, fmt.Errorf("neither it nor its references define the type %q", u.name)
-		}
-		*u = avroUse{number: number} // without the name, so that DeepEqual below finds all uses of one type equal
-	}
-	fields := []jsonObject{}
-	for i, d := range w.definitions {
-		first := w.firstIndex[d.name]
-		d.schema["name"] = avroName(first)
-		if i == first {
-			fields = append(fields, jsonObject{"name": avroName(i), "type": d.schema})
-		} else if !reflect.DeepEqual(d.schema, w.definitions[first].schema) {
-			return nil, fmt.Errorf("it has two different types with the name %q", strings.TrimPrefix(d.name, "."))
-		}
 	}
 	return fields, nil
 }
 
-// These attributes replace "logicalType" and "scale" in the simplified schema. The library ignores them, so it returns
-// plain numbers and bytes, which this package formats. If the library saw the logical types, it would refuse decimals that
-// Java's Avro library reads, lose their scale, and refuse times outside of its range.
+// The reduced schema has one logical type of our own, and keeps the real one and its scale in two attributes. If the library saw
+// them, it would refuse decimals that Java's Avro library reads, lose their scale, and refuse times outside of its range.
 const (
+	ownLogicalType   = "shown"
 	logicalAttribute = "shownAs"
 	scaleAttribute   = "shownScale"
 )
 
-// keepLogicalType copies a schema's logical type to the simplified schema, if it suits the underlying type. It also copies a
+// keepLogicalType copies a schema's logical type to the reduced schema, if it suits the underlying type. It also copies a
 // decimal's scale. Any 32-bit scale is accepted, because Kafka Connect writes scales that are negative or exceed the precision.
 func keepLogicalType(from, to jsonObject) {
 	name, _ := from["logicalType"].(string)
@@ -270,6 +227,7 @@ func keepLogicalType(from, to jsonObject) {
 		}
 	}
 	if suits {
+		to["logicalType"] = ownLogicalType
 		to[logicalAttribute] = name
 	}
 }

@@ -3,11 +3,10 @@
 // people who browse records. So Decode returns no error for a record that it cannot decode, but a result that says why.
 //
 // Schemas and records are untrusted, and the package runs inside the broker. A few bytes of input can make a library allocate
-// gigabytes. Each format therefore estimates the work of its library before it calls the library, and refuses what exceeds a
-// limit. For JSON Schema, a survey does that: it walks a record with its schema, and counts the library's work in steps.
+// gigabytes, and Go cannot stop a goroutine. So Avro and Protobuf count the values of a record before they call their library,
+// and refuse what exceeds a limit.
 //
-// Registries accept schemas that break rules of their format. The package uses such a schema anyway. If its fault makes a
-// record unreadable, the error of that record names the schema.
+// Registries accept schemas that break rules of their format. So a library gets only those parts of a schema that reading needs.
 //
 // The libraries were chosen for doing little at init time, because that delays the start of every broker, even one that decodes nothing.
 package schemas
@@ -42,9 +41,6 @@ func (e tooLarge) Error() string { return string(e) }
 // schemaFault is an error of a schema that only shows with some records.
 type schemaFault struct{ error }
 
-// unchecked is the reason why a JSON record was not compared with its schema.
-type unchecked struct{ error }
-
 // ErrNoRegistry is the error of all records if there is no registry.
 var ErrNoRegistry = errors.New("no schema registry is configured")
 
@@ -74,8 +70,6 @@ type Decoded struct {
 	// JSON is on one line. It is nil if the record cannot be read. A record can be readable and not fit its schema.
 	JSON []byte
 	Err  error // why JSON is nil, how the record differs from its schema, or what the schema lacks
-	// Unchecked says why a JSON record was not compared with its schema.
-	Unchecked error
 }
 
 // codec decodes the bytes after the schema id. It can return both JSON and an error. It is safe for concurrent use.
@@ -127,8 +121,6 @@ func (r *Registry) decode(ctx context.Context, from Place, d *Decoded, payload [
 	var limit tooLarge
 	switch {
 	case err == nil:
-	case errors.As(err, new(unchecked)):
-		d.Unchecked = fmt.Errorf("the record was not compared with schema %d: %s", d.ID, brief(err.Error()))
 	case errors.As(err, new(schemaFault)):
 		d.Err = fmt.Errorf("schema %d is faulty: %s", d.ID, brief(err.Error()))
 	case errors.As(err, new(crash)):

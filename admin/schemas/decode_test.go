@@ -2,6 +2,7 @@ package schemas
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
@@ -44,13 +45,13 @@ func open(t *testing.T, address string, properties ...string) *Registry {
 	return r
 }
 
-// wantText checks that the JSON, the error or the warning has a text.
+// wantText checks that the JSON or the error has a text.
 func wantText(t *testing.T, d *Decoded, want string) {
 	t.Helper()
 	if d == nil {
 		t.Errorf("the record has no schema, want %q", want)
-	} else if got := fmt.Sprintf("%s %v %v", d.JSON, d.Err, d.Unchecked); !strings.Contains(got, want) {
-		t.Errorf("got %.100s, %v, %v; want %q", d.JSON, d.Err, d.Unchecked, want)
+	} else if got := fmt.Sprintf("%s %v", d.JSON, d.Err); !strings.Contains(got, want) {
+		t.Errorf("got %.100s, %v; want %q", d.JSON, d.Err, want)
 	}
 }
 
@@ -77,8 +78,8 @@ func TestRecordsOfRealSerializers(t *testing.T) {
 		for name, json := range want {
 			if d := r.Decode(t.Context(), Place{}, mock.Records[name]); d == nil {
 				t.Errorf("%s has no schema", name)
-			} else if string(d.JSON) != json || d.Err != nil || d.Unchecked != nil {
-				t.Errorf("%s, serialized %v: %v, %v\n got %s\nwant %s", name, serialized, d.Err, d.Unchecked, d.JSON, json)
+			} else if string(d.JSON) != json || d.Err != nil {
+				t.Errorf("%s, serialized %v: %v\n got %s\nwant %s", name, serialized, d.Err, d.JSON, json)
 			}
 		}
 	}
@@ -130,6 +131,9 @@ func TestBadSchemasAndRecords(t *testing.T) {
 		pair      = `{"type":"record","name":"P","fields":[{"name":"a","type":"int"},{"name":"b","type":["null","string"]}]}`
 		tree      = `{"type":"record","name":"T","fields":[{"name":"c","type":{"type":"array","items":"T"}}]}`
 		protoTree = proto3 + `message T { repeated T c = 1; string s = 2; repeated int32 n = 3; }`
+		protoAny  = proto3 + `import "google/protobuf/any.proto"; message M { google.protobuf.Any a = 1; repeated M c = 2; bytes b = 3; }`
+
+		shownAsItIs = "" // no JSON Schema is applied, so none can be costly
 	)
 	varint := func(n int) string { return string(binary.AppendVarint(nil, int64(n))) }
 	doubling := `"null"` // 2^40 nulls in no bytes
@@ -147,6 +151,14 @@ func TestBadSchemasAndRecords(t *testing.T) {
 		deep = protowire.AppendBytes([]byte{0x0a}, deep)
 	}
 	long := strings.Repeat("x", 100_000)
+	manyMessages := strings.Repeat("\x12\x00", 1<<20)
+	nestedAnys := func(n int, innermost string) string {
+		content := wireBytes(1, "/M") + wireBytes(2, innermost)
+		for range n {
+			content = wireBytes(1, "/google.protobuf.Any") + wireBytes(2, content)
+		}
+		return "\x00" + wireBytes(1, content)
+	}
 	// many repeats a text with a number in it.
 	many := func(n int, format string) string {
 		var b strings.Builder
@@ -155,6 +167,8 @@ func TestBadSchemasAndRecords(t *testing.T) {
 		}
 		return b.String()
 	}
+	wide := "message W {" + many(5000, "int32 f%d = %[1]d;") + "}"
+	dotted := strings.Repeat(long[:400]+".", 1000) + "a"
 	chain := "" // from d0 to d400
 	for i := range 400 {
 		chain += fmt.Sprintf(`"d%d":{"$ref":"#/definitions/d%d"},`, i, i+1)
@@ -191,6 +205,8 @@ func TestBadSchemasAndRecords(t *testing.T) {
 		{"wrong default", "", `{"type":"record","name":"R","fields":[{"name":"a","type":"int","default":null}]}`, "\x02", `{"a":1} <nil>`},
 		{"many fields", "", `{"type":"record","name":"R","fields":[` + many(2000, `{"name":"f%d","type":["null","int"],"default":null},`) + `{"name":"z","type":"null"}]}`, strings.Repeat("\x00", 2000), `"z":null} <nil>`},
 
+		{"many names of types", "", `[{"type":"fixed","name":"F","size":0}` + strings.Repeat(`,"F"`, 250_000) + `]`, "\x00", "cannot be used"},
+		{"most fields", "", `{"type":"record","name":"R","fields":[` + many(34_000, `{"name":"%d","type":"int"},`) + `{"name":"z","type":"null"}]}`, strings.Repeat("\x00", 34_000), `"z":null} <nil>`},
 		{"long field name", "", `{"type":"record","name":"R","fields":[{"name":"` + long + `","type":"null"}]}`, "", "a name"},
 		{"many types", "", `[` + many(4000, `{"type":"record","name":"R%d","fields":[{"name":"a","type":["null","Z"]}]},`) + `{"type":"fixed","name":"Z","size":0}]`, "\x00\x02", `{"a":""} <nil>`},
 
@@ -205,7 +221,29 @@ func TestBadSchemasAndRecords(t *testing.T) {
 		{"option without an end", "PROTOBUF", proto3 + `message M {} option a = [`, "\x00", "syntax error"},
 		{"long options", "PROTOBUF", proto3 + `message M {} option a = ` + strings.Repeat("[", 400_000) + strings.Repeat("]", 400_000) + ";", "\x00", "{} <nil>"},
 		{"32 nested messages", "PROTOBUF", proto3 + strings.Repeat("message M {", 32) + strings.Repeat("}", 32), "\x00", "cannot be used"},
-		{"many broken rules", "PROTOBUF", proto3 + "message M {" + strings.Repeat("int32 f=0;", 20_000) + "}", "\x00", "two fields"},
+		{"many broken rules", "PROTOBUF", proto3 + "message M {" + strings.Repeat("int32 f=0;", 20_000) + "}", "\x00", "already declared"},
+		{"broken rules in a long line", "PROTOBUF", proto3 + strings.Repeat(" ", 500_000) + "message M {" + strings.Repeat("int32 f=0;", 24_000) + "}", "\x00", "cannot be used"},
+		{"many strings", "PROTOBUF", proto3 + "import " + strings.Repeat(`""`, 500_000) + ";", "\x00", "punctuation"},
+		{"many words", "PROTOBUF", strings.Repeat("a ", 500_000), "\x00", "syntax error"},
+		{"long dotted name", "PROTOBUF", proto3 + "message M {" + strings.Repeat("a.", 49_000) + "a f = 1; }", "\x00", "{} <nil>"},
+		{"many declarations", "PROTOBUF", proto3 + "package " + long[:490] + ";" + many(24_000, "message M%d{}"), "\x00", "{} <nil>"},
+		{"many enums", "PROTOBUF", proto3 + "package " + long[:490] + "; message M {}" + many(12_000, "enum E%d{A=0;}"), "\x00", "{} <nil>"},
+		{"many maps", "PROTOBUF", proto3 + "package " + long[:480] + "; message M {" + many(9900, "map<bool,bool> f%d=%[1]d;") + "}", "\x00", ":{}} <nil>"},
+		{"long symbols", "PROTOBUF", proto3 + "message M { repeated E e = 1; } enum E { " + long[:500] + " = 0; }", "\x00" + wireBytes(1, strings.Repeat("\x00", 99_000)), "more than 8 MiB"},
+		{"many defaults", "PROTOBUF", proto3 + "message M { repeated M c = 9999;" + many(5000, "int32 f%d = %[1]d;") + "}", "\x00" + strings.Repeat(wireBytes(9999, ""), 50_000), "more than 100,000 values"},
+		{"many defaults in Anys without a value", "PROTOBUF", protoAny + wide, "\x00" + strings.Repeat(wireBytes(2, wireBytes(1, wireBytes(1, "/W"))), 200), "more than 100,000 values"},
+		{"many defaults in entries without a value", "PROTOBUF", proto3 + "message M { map<string,W> m = 1; }" + wide, "\x00" + many(200, "\x0a\x05\x0a\x03%03d"), "more than 100,000 values"},
+		{"groups in a long package", "PROTOBUF", proto2 + "package " + dotted + "; extend M {" + many(2000, "optional group G%d = %[1]d {}") + "}", "\x00", "a name"},
+		{"extensions of a long name", "PROTOBUF", proto2 + "message M {} extend " + dotted + " {" + many(2000, "optional int32 f%d = 0;") + "}", "\x00", "{} <nil>"},
+		{"many escapes", "PROTOBUF", protoTree, "\x00" + wireBytes(2, strings.Repeat("\x01", 4<<20-10)), "more than 8 MiB"},
+		{"deep Any", "PROTOBUF", protoAny, nestedAnys(200, ""), "levels deep"},
+		{"long bytes in a deep Any", "PROTOBUF", protoAny, nestedAnys(90, wireBytes(3, strings.Repeat(long, 40))), "more than 100,000 values"},
+		{"many messages in an Any", "PROTOBUF", protoAny, nestedAnys(0, manyMessages), "more than 100,000 values"},
+		{"address after the value", "PROTOBUF", protoAny, "\x00" + wireBytes(1, wireBytes(2, manyMessages)+wireBytes(1, "/M")), "more than 100,000 values"},
+		{"Any in two parts", "PROTOBUF", protoAny, "\x00" + wireBytes(1, wireBytes(2, manyMessages)) + wireBytes(1, wireBytes(1, "/M")), `{"a":{"@type":"/M","c":[],"b":""},`},
+		{"wrapper of itself", "PROTOBUF", proto3 + "package google.protobuf; message StringValue { StringValue value = 1; }", "\x00", "{} <nil>"},
+		{"wrapper of itself in an Any", "PROTOBUF", protoAny + "message google { message protobuf { message BoolValue { BoolValue v = 1; } } }",
+			"\x00" + wireBytes(1, wireBytes(1, "/google.protobuf.BoolValue")), `BoolValue"},"c":[],"b":""} <nil>`},
 		{"many scopes", "PROTOBUF", proto3 + "package " + strings.Repeat("a.", 240) + "a; message M {" + many(5000, "T f%d = %[1]d;") + "}", "\x00", "the schema is too large"},
 		{"wide oneof", "PROTOBUF", proto3 + "message M { oneof o {" + many(5000, "int32 f%d = %[1]d;") + "}}", "\x00" + strings.Repeat("\x08\x01", 1<<20), "more than 100,000 values"},
 		{"no index", "PROTOBUF", protoTree, "", "lacks the indexes"},
@@ -221,28 +259,28 @@ func TestBadSchemasAndRecords(t *testing.T) {
 			message M { confluent.type.Decimal d = 1 [(confluent.field_meta) = {params: [{key: "scale", value: "2"}]}]; }`, "\x00\x0a\x05\x0a\x01\x7b\x18\x02", `{"d":"1.23"} <nil>`},
 
 		{"no JSON", "JSON", `{}`, "{grain", "it is no JSON"},
-		{"wrong JSON", "JSON", `{"properties":{"a":{"$ref":"#/$defs/A"}},"$defs":{"A":{"type":"integer"}}}`, `{"a": "x"}`, `at /$defs/A, type: x has type "string", want "integer"`},
-		{"missing property", "JSON", `{"required":["a"]}`, `{}`, `required: missing properties: ["a"]`},
-		{"cents", "JSON", `{"multipleOf":0.01}`, `19.99`, `19.99 <nil> <nil>`},
-		{"no JSON Schema", "JSON", `{"type":`, `{}`, "{} <nil> the record was not compared"},
-		{"endless reference", "JSON", `{"$ref":"#"}`, `{}`, "refers to itself without end"},
-		{"doubling alternatives", "JSON", `{"$ref":"#/definitions/d0","definitions":{` + alternatives + `}}`, `12`, "would take too long"},
-		{"reference to a URL", "JSON", `{"$ref":"` + mock.URL + `/a.json"}`, `{}`, "cannot be followed"},
-		{"large pattern", "JSON", `{"pattern":"` + strings.Repeat("a{1000}", 500) + `"}`, `"a"`, "patterns of the schema are too large"},
-		{"long property", "JSON", `{"properties":{"` + long + `":{"properties":{` + many(3000, `"f%d":{},`) + `"z":{}}}}}`, `{}`, `{} <nil> <nil>`},
-		{"many rules", "JSON", `{"allOf":[` + strings.Repeat(`{},`, 300_000) + `{}]}`, `{}`, "the schema is too large"},
-		{"wide ranges", "JSON", `{"pattern":"(?i)` + strings.Repeat(`[B-😀]`, 500) + `"}`, `"a"`, "patterns of the schema are too large"},
-		{"long divisor", "JSON", `{"multipleOf":` + strings.Repeat("7", 500_000) + `}`, strings.Repeat("7", 1<<20), "would take too long"},
-		{"nested ids", "JSON", strings.Repeat(`{"$id":"`+long[:1900]+`/","not":`, 90) + `{"x":[` + many(30_000, `{"$id":"%d"},`) + `0]}` + strings.Repeat("}", 90), `1`, "the schema is too large"},
-		{"many comparisons", "JSON", `{"allOf":[` + strings.Repeat(`{"uniqueItems":true},`, 1000) + `{}]}`, "[" + many(90_000, "%d,") + "0]", "would take too long"},
-		{"items with one hash", "JSON", `{"uniqueItems":true}`, "[" + alike.String() + "0]", "would take too long"},
-		{"large exponents", "JSON", `{"items":{"type":"integer"}}`, "[" + strings.Repeat("1e999999,", 1000) + "0]", "would take too long"},
-		{"long text in a deep error", "JSON", afterChain(`{"maxLength":1}`), `"` + strings.Repeat(long, 10) + `"`, "would take too long"},
-		{"many names in a deep error", "JSON", afterChain(`{"additionalProperties":false}`), "{" + many(50_000, `"%d":0,`) + `"z":0}`, "would take too long"},
-		{"many errors", "JSON", `{"items":{"anyOf":[` + strings.Repeat(`{"type":"null"},`, 9) + `{}]}}`, "[" + strings.Repeat("1,", 5000) + "0]", "0] <nil> <nil>"},
-		{"many schemas", "JSON", `{"allOf":[` + strings.Repeat(`{"minimum":0.1},`, 19_000) + `{}]}`, `1`, "1 <nil> <nil>"},
-		{"many objects", "JSON", `{"items":{"type":"object","properties":{"a":{"type":"integer"},"b":{"type":"string"}}}}`, "[" + strings.Repeat(`{"a":1,"b":"x"},`, 30_000) + "{}]", "{}] <nil> <nil>"},
-		{"deep JSON", "JSON", `{"items":{"$ref":"#"}}`, strings.Repeat("[", 5000) + strings.Repeat("]", 5000), "levels deep"},
+		{"wrong JSON", "JSON", `{"properties":{"a":{"$ref":"#/$defs/A"}},"$defs":{"A":{"type":"integer"}}}`, `{"a": "x"}`, shownAsItIs},
+		{"missing property", "JSON", `{"required":["a"]}`, `{}`, shownAsItIs},
+		{"cents", "JSON", `{"multipleOf":0.01}`, `19.99`, shownAsItIs},
+		{"no JSON Schema", "JSON", `{"type":`, `{}`, shownAsItIs},
+		{"endless reference", "JSON", `{"$ref":"#"}`, `{}`, shownAsItIs},
+		{"doubling alternatives", "JSON", `{"$ref":"#/definitions/d0","definitions":{` + alternatives + `}}`, `12`, shownAsItIs},
+		{"reference to a URL", "JSON", `{"$ref":"` + mock.URL + `/a.json"}`, `{}`, shownAsItIs},
+		{"large pattern", "JSON", `{"pattern":"` + strings.Repeat("a{1000}", 500) + `"}`, `"a"`, shownAsItIs},
+		{"long property", "JSON", `{"properties":{"` + long + `":{"properties":{` + many(3000, `"f%d":{},`) + `"z":{}}}}}`, `{}`, shownAsItIs},
+		{"many rules", "JSON", `{"allOf":[` + strings.Repeat(`{},`, 300_000) + `{}]}`, `{}`, shownAsItIs},
+		{"wide ranges", "JSON", `{"pattern":"(?i)` + strings.Repeat(`[B-😀]`, 500) + `"}`, `"a"`, shownAsItIs},
+		{"long divisor", "JSON", `{"multipleOf":` + strings.Repeat("7", 500_000) + `}`, strings.Repeat("7", 1<<20), shownAsItIs},
+		{"nested ids", "JSON", strings.Repeat(`{"$id":"`+long[:1900]+`/","not":`, 90) + `{"x":[` + many(30_000, `{"$id":"%d"},`) + `0]}` + strings.Repeat("}", 90), `1`, shownAsItIs},
+		{"many comparisons", "JSON", `{"allOf":[` + strings.Repeat(`{"uniqueItems":true},`, 1000) + `{}]}`, "[" + many(90_000, "%d,") + "0]", shownAsItIs},
+		{"items with one hash", "JSON", `{"uniqueItems":true}`, "[" + alike.String() + "0]", shownAsItIs},
+		{"large exponents", "JSON", `{"items":{"type":"integer"}}`, "[" + strings.Repeat("1e999999,", 1000) + "0]", shownAsItIs},
+		{"long text in a deep error", "JSON", afterChain(`{"maxLength":1}`), `"` + strings.Repeat(long, 10) + `"`, shownAsItIs},
+		{"many names in a deep error", "JSON", afterChain(`{"additionalProperties":false}`), "{" + many(50_000, `"%d":0,`) + `"z":0}`, shownAsItIs},
+		{"many errors", "JSON", `{"items":{"anyOf":[` + strings.Repeat(`{"type":"null"},`, 9) + `{}]}}`, "[" + strings.Repeat("1,", 5000) + "0]", shownAsItIs},
+		{"many schemas", "JSON", `{"allOf":[` + strings.Repeat(`{"minimum":0.1},`, 19_000) + `{}]}`, `1`, shownAsItIs},
+		{"many objects", "JSON", `{"items":{"type":"object","properties":{"a":{"type":"integer"},"b":{"type":"string"}}}}`, "[" + strings.Repeat(`{"a":1,"b":"x"},`, 30_000) + "{}]", shownAsItIs},
+		{"deep JSON", "JSON", `{"items":{"$ref":"#"}}`, strings.Repeat("[", 5000) + strings.Repeat("]", 5000), shownAsItIs},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			id := int32(1000 + i)
@@ -252,7 +290,7 @@ func TestBadSchemasAndRecords(t *testing.T) {
 			runtime.ReadMemStats(&before)
 			d := r.Decode(t.Context(), Place{}, record)
 			runtime.ReadMemStats(&after)
-			wantText(t, d, test.want)
+			wantText(t, d, cmp.Or(test.want, fits(strings.ReplaceAll(test.payload, " ", ""))))
 			if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 150<<20 { // with the mock
 				t.Errorf("it allocated %d MiB", allocated>>20)
 			}

@@ -30,7 +30,7 @@ func (l *protoLinker) builtIn(path string) (file *descriptorpb.FileDescriptorPro
 		text = confluent + `.type; message Variant {bytes metadata=1; bytes value=2;}`
 	}
 	if text != "" {
-		file, _, err = parseProto(path, text)
+		file, _, err = l.parse(path, text)
 		return file, err
 	}
 	if l.google == nil && strings.HasPrefix(path, "google/") { // decode them only when they are first needed

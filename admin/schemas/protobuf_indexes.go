@@ -43,50 +43,36 @@ func cutVarint(b []byte) (n int64, rest []byte) {
 // So findMessage tries three numberings. One is probably wrong if it leads to no message, or to a map entry. If all seem wrong, the
 // result is that of the first.
 func (c *protobufCodec) findMessage(indexes []int64) (protoreflect.MessageDescriptor, error) {
-	isPlausible := func(m protoreflect.MessageDescriptor) bool { return m != nil && !c.traits(m).isMapEntry }
-
-	// 1. Count all but the synthetic messages, as Confluent's Java deserializer does.
-	usual, usualErr := c.messageAt(indexes, func(t *traits) bool { return !t.isSynthetic })
-	if isPlausible(usual) {
-		return usual, nil
+	numberings := []func(protoreflect.MessageDescriptor) bool{
+		func(m protoreflect.MessageDescriptor) bool { return !c.isSynthetic[m.FullName()] }, // as in Confluent's deserializer for Java
+		func(protoreflect.MessageDescriptor) bool { return true },
+		func(m protoreflect.MessageDescriptor) bool { return !m.IsMapEntry() },
 	}
-	// 2. Count all messages.
-	if m, _ := c.messageAt(indexes, func(*traits) bool { return true }); isPlausible(m) {
-		return m, nil
+	for _, isCounted := range numberings {
+		if m, err := c.messageAt(indexes, isCounted); err == nil && !m.IsMapEntry() {
+			return m, nil
+		}
 	}
-	// 3. Count all but the map entries.
-	if m, _ := c.messageAt(indexes, func(t *traits) bool { return !t.isMapEntry }); isPlausible(m) {
-		return m, nil
-	}
-	return usual, usualErr
+	return c.messageAt(indexes, numberings[0])
 }
 
 // messageAt follows the indexes through the nested messages. An index that could not be read is −1, and matches none.
-func (c *protobufCodec) messageAt(indexes []int64, isCounted func(*traits) bool) (found protoreflect.MessageDescriptor, err error) {
+func (c *protobufCodec) messageAt(
+	indexes []int64, isCounted func(protoreflect.MessageDescriptor) bool,
+) (found protoreflect.MessageDescriptor, err error) {
 	messages := c.messages
 	for _, index := range indexes {
-		found, err = c.nthMessage(messages, index, isCounted)
-		if err != nil {
-			return nil, err
+		var counted []protoreflect.MessageDescriptor
+		for i := range messages.Len() {
+			if isCounted(messages.Get(i)) {
+				counted = append(counted, messages.Get(i))
+			}
 		}
+		if index < 0 || index >= int64(len(counted)) {
+			return nil, fmt.Errorf("it names the message with the index %d, and the schema has %d there", index, len(counted))
+		}
+		found = counted[index]
 		messages = found.Messages()
 	}
 	return found, nil
-}
-
-func (c *protobufCodec) nthMessage(
-	messages protoreflect.MessageDescriptors, index int64, isCounted func(*traits) bool,
-) (protoreflect.MessageDescriptor, error) {
-	var counted int64
-	for i := range messages.Len() {
-		m := messages.Get(i)
-		if !isCounted(c.traits(m)) {
-			continue
-		}
-		if counted == index {
-			return m, nil
-		}
-		counted++
-	}
-	return nil, fmt.Errorf("it names the message with the index %d, and the schema has %d there", index, counted)
 }

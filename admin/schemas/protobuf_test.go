@@ -13,6 +13,7 @@ import (
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -27,6 +28,11 @@ const (
 	proto2 = `syntax="proto2"; `
 	proto3 = `syntax="proto3"; `
 )
+
+// wireBytes encodes a field with a length, such as a string or a message.
+func wireBytes(number protowire.Number, content string) string {
+	return string(protowire.AppendString(protowire.AppendTag(nil, number, protowire.BytesType), content))
+}
 
 func describe(t *testing.T, text string) *descriptorpb.FileDescriptorProto {
 	t.Helper()
@@ -98,7 +104,7 @@ func TestAcceptedProtobufSchemas(t *testing.T) {
 		"required in proto3":      proto3 + `message M { required int32 a = 1; }`,
 		"no label in proto2":      `message M { int32 a = 1; }`,
 		"reserved number in use":  proto3 + `message M { reserved 1, 1 to 5; reserved "a", "a"; int32 a = 1; }`,
-		"extensions in proto3":    proto3 + `message M { int32 a = 1; extensions 5 to 9, 7 to max; }`,
+		"extensions in proto3":    proto3 + `message M { int32 a = 1; extensions 5 to 9, 10 to max; }`,
 		"empty oneof":             proto3 + `message M { int32 a = 1; oneof o {} }`,
 		"imported twice":          proto3 + `import "google/protobuf/any.proto"; import "google/protobuf/any.proto"; message M { int32 a = 1; }`,
 		"service with wrong type": proto3 + `message M { int32 a = 1; } enum E { Z = 0; } service S { rpc R(E) returns (E) { option (http) = { get: "/{a}" }; } }`,
@@ -122,6 +128,11 @@ func TestAcceptedProtobufSchemas(t *testing.T) {
 	testExamples(t, "PROTOBUF", append(examples, []example{
 		{name: "names that are equal in JSON", schema: proto3 + `message M { int32 a_b = 1; int32 aB = 2 [json_name = "aB"]; }`, payload: one, want: fits(`{"a_b":1,"aB":0}`)},
 		{name: "field with the name of its type", schema: proto3 + `message M { City City = 1; } message City { int32 zip = 1; }`, payload: inner, want: fits(`{"City":{"zip":1}}`)},
+		{name: "value with the name of a type", schema: proto3 + `message M { City c = 1; enum E { City = 0; } } message City { int32 zip = 1; }`, payload: inner, want: fits(`{"c":{"zip":1}}`)},
+		{name: "zero is not the first value", schema: proto3 + `message M { E e = 1; } enum E { A = 1; Z = 0; }`, payload: "\x00", want: fits(`{"e":"Z"}`)},
+		{name: "byte order mark", schema: "\ufeff" + proto3 + "\r\nmessage M { int32 a = 1; }", payload: one, want: fits(`{"a":1}`)},
+		{name: "copy of a well-known file", schema: proto3 + `import "x/duration.proto"; message M { google.protobuf.Duration d = 1; }`, payload: inner, want: fits(`{"d":"1s"}`),
+			references: []string{"x/duration.proto", proto3 + `package google.protobuf; message Duration { int64 seconds = 1; int32 nanos = 2; }`}},
 		{name: "enum of proto2 in proto3", schema: proto3 + `import "e.proto"; message M { E e = 1; }`, references: []string{"e.proto", proto2 + `enum E { A = 1; }`}, payload: one, want: fits(`{"e":"A"}`)},
 		{name: "one file under two names", schema: proto3 + `import "a.proto"; import "b/a.proto"; message M { A a = 1; }`, payload: inner, want: fits(`{"a":{"n":1}}`),
 			references: []string{"a.proto", proto3 + `message A { int32 n = 1; }`, "b/a.proto", proto3 + `message A { int32 n = 1; }`}},
@@ -139,6 +150,37 @@ func TestAcceptedProtobufSchemas(t *testing.T) {
 		{name: "time with a zone", schema: proto3 + `import "google/type/datetime.proto"; message M { google.type.DateTime t = 1; }`, payload: "\x00\x0a\x06\x08\x01\x42\x02\x08\x3c",
 			want: fits(`{"t":{"year":1,"month":0,"day":0,"hours":0,"minutes":0,"seconds":0,"nanos":0,"utc_offset":"60s"}}`)},
 	}...))
+}
+
+// protojson alone would refuse these records, or print them in another way.
+func TestValuesBeyondProtojson(t *testing.T) {
+	const (
+		imports = `import "google/protobuf/any.proto"; import "google/protobuf/struct.proto"; import "google/protobuf/timestamp.proto";
+			import "confluent/type/decimal.proto";`
+		price   = "\x0a\x01\x7b\x18\x02"
+		farAway = "\x08\x80\x80\x80\x80\x80\x80\x01"
+	)
+	packed := func(name, content string) string { return wireBytes(1, "/"+name) + wireBytes(2, content) }
+	var examples []example
+	for _, test := range []struct{ name, kind, content, want string }{
+		{"decimal in a list", "repeated confluent.type.Decimal", price, `["1.23"]`},
+		{"decimal in a map", "map<string,confluent.type.Decimal>", wireBytes(2, price), `{"":"1.23"}`},
+		{"decimal in an Any", "google.protobuf.Any", packed("confluent.type.Decimal", price), `{"@type":"/confluent.type.Decimal","value":"1.23"}`},
+		{"unknown Any", "google.protobuf.Any", packed("X", "x"), `{"type_url":"/X","value":"eA=="}`},
+		{"unknown Any in an Any", "google.protobuf.Any", packed("M", wireBytes(1, packed("X", "x"))), `{"@type":"/M","a":{"type_url":"/X","value":"eA=="}}`},
+		{"time after the year 9999", "google.protobuf.Timestamp", farAway, `{"seconds":"4398046511104","nanos":0}`},
+		{"Value without a kind", "google.protobuf.ListValue", wireBytes(1, ""), `[{}]`},
+		{"infinite Value", "google.protobuf.Value", "\x11\x00\x00\x00\x00\x00\x00\xf0\x7f", `"Infinity"`},
+		{"bytes in a string of proto2", "string", "a\xff\xff", "\"a\ufffd\ufffd\""},
+	} {
+		examples = append(examples, example{
+			name:    test.name,
+			schema:  proto2 + imports + "message M {" + test.kind + " a = 1; }",
+			payload: "\x00" + wireBytes(1, test.content),
+			want:    fits(`{"a":` + test.want + "}"),
+		})
+	}
+	testExamples(t, "PROTOBUF", examples)
 }
 
 // fill sets random fields of a message.
@@ -241,12 +283,14 @@ func TestProtobufAgreesWithItsLibrary(t *testing.T) {
 
 func TestWhoIsBlamedInProtobuf(t *testing.T) {
 	testExamples(t, "PROTOBUF", []example{
-		{name: "missing message", schema: proto3 + `import "a.proto"; message M { a.A a = 1; int32 b = 2; }`, payload: "\x00\x0a\x02\x08\x01", want: `{"a":"CAE=","b":0} schema 1001 is faulty: the registry has no reference to the file with a.A`},
-		{name: "missing enum", schema: proto3 + `message M { E e = 1; }`, payload: "\x00\x08\x01", want: `{"e":1} schema 1002 is faulty`},
+		{name: "missing message", schema: proto3 + `import "a.proto"; message M { a.A a = 1; int32 b = 2; }`, payload: "\x00\x0a\x02\x08\x01", want: `{"b":0} schema 1001 is faulty: the registry has no reference to the file with a.A`},
+		{name: "missing enum", schema: proto3 + `message M { E e = 1; }`, payload: "\x00\x08\x01", want: `{} schema 1002 is faulty`},
 		{name: "no message", schema: proto3 + `enum E { Z = 0; }`, payload: "\x00", want: "schema 1003 is faulty: it has no message"},
-		{name: "number used twice", schema: proto3 + `message M { int32 a = 1; int32 b = 1; }`, payload: "\x00\x08\x01", want: "schema 1004 is faulty: M has two fields with the number 1"},
+		{name: "number used twice", schema: proto3 + `message M { int32 a = 1; int32 b = 1; }`, payload: "\x00\x08\x01", want: "schema 1004 cannot be used"},
 		{name: "missing type that the record does not use", schema: proto3 + `message M { a.A a = 1; int32 b = 2; }`, payload: "\x00", want: fits(`{"b":0}`)},
 		{name: "required field", schema: proto2 + `message M { required int32 a = 1; }`, payload: "\x00", want: "does not fit schema 1006: it lacks the required field M.a"},
 		{name: "no UTF-8", schema: proto3 + `message M { string s = 1; }`, payload: "\x00\x0a\x01\xff", want: "does not fit schema 1007: the field M.s is not UTF-8"},
+		{name: "missing type in a map", schema: proto3 + `message M { map<string,A> a = 1; }`, payload: "\x00\x0a\x00", want: `{"a":{}} schema 1008 is faulty`},
+		{name: "ranges that overlap", schema: proto2 + `message M { extensions 5 to 9, 7 to max; }`, payload: "\x00", want: "schema 1009 cannot be used"},
 	})
 }

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"strings"
+	"text/scanner"
 
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
@@ -12,12 +14,8 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// This file turns a Protobuf schema from a registry into a descriptor. The parser of the library protocompile refuses some texts
-// that registries accept, and can take much memory. So slimProto first blanks out all that decoding does not need, and
-// checkProtoSize limits the rest.
-
-// parseProto reads the text of a .proto file, or its descriptor in base64, which some serializers register.
-func parseProto(path, text string) (file *descriptorpb.FileDescriptorProto, isText bool, err error) {
+// parse reads the text of a .proto file, or its descriptor in base64, which some serializers register.
+func (l *protoLinker) parse(path, text string) (file *descriptorpb.FileDescriptorProto, isText bool, err error) {
 	if serialized, err := base64.StdEncoding.DecodeString(text); err == nil {
 		if len(serialized) > 128<<10 { // a low limit, because a message that is encoded in two bytes takes far more in memory
 			return nil, false, errors.New("its descriptor has more than 128 KiB")
@@ -25,8 +23,8 @@ func parseProto(path, text string) (file *descriptorpb.FileDescriptorProto, isTe
 		file = new(descriptorpb.FileDescriptorProto)
 		return file, false, proto.UnmarshalOptions{RecursionLimit: maxDepth, AllowPartial: true}.Unmarshal(serialized, file)
 	}
-	slim := slimProto(text)
-	if err := checkProtoSize(slim); err != nil {
+	slim, err := withoutOptions(text, &l.size)
+	if err != nil {
 		return nil, true, err
 	}
 	tree, err := parser.Parse(path, bytes.NewReader(slim), reporter.NewHandler(nil))
@@ -47,35 +45,100 @@ func parseProto(path, text string) (file *descriptorpb.FileDescriptorProto, isTe
 	return result.FileDescriptorProto(), true, nestingErr
 }
 
-// checkProtoSize refuses a text whose syntax tree would be too large. The tree takes some hundred bytes for each token. The
-// number of punctuation marks serves as an estimate of the tokens.
-func checkProtoSize(text []byte) error {
-	// These bounds only protect the parser, so they are looser than the package's limits for names and for nesting.
-	const maxWord, maxBrackets = 4 * maxName, 10 * maxDepth
-	var depth, marks, wordLength int
-	for _, c := range text {
-		wordLength++
-		if !isWordByte(c) {
-			wordLength = 0
-		} else if wordLength > maxWord { // the library repeats a name in the full name of everything that it contains
-			return errLongName
-		}
-		switch c {
-		case '{', '[', '<':
-			depth++
-		case '}', ']', '>':
-			depth = max(depth-1, 0)
-		case ';', ',', '.', ':', '=': // these count as marks too
-		default:
+// withoutOptions replaces by spaces what the parser may refuse although registries accept it: options, which may have lists and
+// unknown escapes, and the new words of edition 2024. It adds the rest to size.
+func withoutOptions(text string, size *protoSize) ([]byte, error) {
+	out := []byte(text)
+	s := new(scanner.Scanner).Init(strings.NewReader(text)) // Go's tokens are near enough
+	s.Mode &^= scanner.SkipComments | scanner.ScanRawStrings
+	s.Error = func(*scanner.Scanner, string) {} // the parser reports those that matter
+	previous, previousAt := ";", 0
+	for kind := s.Scan(); kind != scanner.EOF; kind = s.Scan() {
+		token, at := s.TokenText(), s.Offset
+		if kind == scanner.Comment {
+			blank(out[at:s.Pos().Offset])
 			continue
 		}
-		marks++
-		if marks > maxValues {
-			return errors.New("it has more than 100,000 punctuation marks")
+		switch {
+		case token == "[":
+			dropOptions(s, out, at, ']', "[%s=%s]")
+		case token == "option" && strings.Contains(";{}", previous):
+			dropOptions(s, out, at, ';', "option %s=%s;")
+			token = ";"
+		case token == "option" && previous == "import":
+			dropOptions(s, out, previousAt, ';', "option %s=%s;")
+			token = ";"
+		case (token == "message" || token == "enum") && (previous == "export" || previous == "local"):
+			blank(out[previousAt:at])
 		}
-		if depth > maxBrackets {
-			return errDepth
+		if err := size.add(kind, token); err != nil {
+			return nil, err
 		}
+		previous, previousAt = token, at
+	}
+	return out, nil
+}
+
+// protoSize limits the texts of a schema. The parser needs some hundred bytes for each token, and some thousand for each open brace.
+type protoSize struct{ marks, depth int }
+
+func (s *protoSize) add(kind rune, token string) error {
+	if kind != scanner.Ident && kind != scanner.Int {
+		s.marks++
+	}
+	switch kind {
+	case '{':
+		s.depth++
+	case '}':
+		s.depth = max(s.depth-1, 0)
+	}
+	switch {
+	case s.marks > 50_000:
+		return errors.New("with its references it has more than 50,000 punctuation marks")
+	case s.depth > maxDepth:
+		return errDepth
+	case kind == scanner.Ident && len(token) > maxName:
+		return errLongName
 	}
 	return nil
+}
+
+// dropOptions scans up to the mark end, and blanks out from the offset start to there. Two options say how to read a record. Such an
+// option is written back with format. If the mark is missing, a stray bracket at start makes the parser report that place.
+func dropOptions(s *scanner.Scanner, out []byte, start int, end rune, format string) {
+	s.Mode |= scanner.SkipComments
+	defer func() { s.Mode &^= scanner.SkipComments }()
+	var kept, name, previous string
+	depth := 0
+	for kind := s.Scan(); kind != end || depth > 0; kind = s.Scan() {
+		switch kind {
+		case scanner.EOF:
+			blank(out[start:])
+			out[start] = ')'
+			return
+		case '[', '{':
+			depth++
+		case ']', '}':
+			depth--
+		}
+		token := s.TokenText()
+		isValue := kind == scanner.Ident && (previous == "=" || previous == ":")
+		isNeeded := name == presenceOption || name == mapEntryOption && depth == 0
+		if isValue && isNeeded {
+			kept = fmt.Sprintf(format, name, token)
+		}
+		name, previous = previous, token
+	}
+	dropped := out[start:s.Pos().Offset]
+	blank(dropped)
+	copy(dropped, kept)
+}
+
+// blank keeps the line breaks, so that the parser's errors name the right place.
+func blank(text []byte) {
+	for i, c := range text {
+		if c != '\n' {
+			text[i] = ' '
+		}
+	}
 }

@@ -95,8 +95,6 @@ func (d *decoder) decode(r *kgo.Record, part string, content []byte) *schemas.De
 	case decoded.Err != nil:
 		d.failures.Add(1)
 		d.warn(r, part, decoded.Err)
-	case decoded.Unchecked != nil: // a JSON record is readable, but could not be compared with its schema
-		d.warn(r, part, decoded.Unchecked)
 	}
 	return decoded
 }

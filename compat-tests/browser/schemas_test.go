@@ -59,7 +59,7 @@ func TestMessagesWithSchemas(t *testing.T) {
 	if _, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, 1, nil, "events"); err != nil {
 		t.Fatal(err)
 	}
-	evilJSON, _ := json.Marshal(map[string]string{"city": evil}) // it lacks the name
+	evilJSON, _ := json.Marshal(map[string]string{"city": evil})
 	err = client.ProduceSync(t.Context(),
 		&kgo.Record{Key: records["avro-key"], Value: records["avro"], Headers: []kgo.RecordHeader{{Key: "trace", Value: []byte("4bf92f35")}}},
 		&kgo.Record{Value: records["protobuf"]},

@@ -14,7 +14,6 @@ import (
 // libraryTexts lists the files that match the errors of a library, because it has no types for them.
 var libraryTexts = map[string]string{
 	"admin/declared/yaml.go":         "the YAML parser",
-	"admin/schemas/jsonschema.go":    "jsonschema-go",
 	"admin/schemas/protobuf_text.go": "protocompile",
 	"cli/cmdline/usage.go":           "cobra",
 	"cli/connect/old_broker.go":      "kgo",
