@@ -10,7 +10,6 @@ import (
 
 // Info says how to reach a running broker, and where its data lies.
 type Info struct {
-	ID        int32
 	ClusterID string
 	// Endpoints are the addresses that this broker advertises, one for each listener.
 	Endpoints []config.Listener
@@ -22,7 +21,7 @@ type Info struct {
 func (b *Broker) Info() Info {
 	p := b.parts
 	_, endpoints := p.listeners.Current()
-	info := Info{ID: p.id, ClusterID: p.clusterID, Endpoints: slices.Clone(endpoints), Console: p.web.URL()}
+	info := Info{ClusterID: p.clusterID, Endpoints: slices.Clone(endpoints), Console: p.web.URL()}
 	for _, dir := range p.cfg.Storage.Dirs {
 		if path, err := filepath.Abs(dir); err == nil {
 			dir = path

@@ -13,27 +13,22 @@ import (
 
 // InvalidTopicConfig is the error for invalid overrides, which are the settings that a topic has of its own. Its text is Kafka's.
 type InvalidTopicConfig struct {
-	Message         string
+	message         string
 	isAboutOneValue bool // and not about a combination of values
 }
 
-func (e *InvalidTopicConfig) Error() string { return e.Message }
+func (e *InvalidTopicConfig) Error() string { return e.message }
 
 // Unwrap returns kerr.InvalidConfig.
 func (e *InvalidTopicConfig) Unwrap() error { return kerr.InvalidConfig }
 
 // AlterMessage returns the error text for AlterConfigs and IncrementalAlterConfigs. Like Kafka, it
-// names the topic only if the error is about one value. CreateTopics returns Message instead.
+// names the topic only if the error is about one value. CreateTopics returns the text of Error instead.
 func (e *InvalidTopicConfig) AlterMessage(topic string) string {
 	if !e.isAboutOneValue {
-		return e.Message
+		return e.message
 	}
-	return fmt.Sprintf("Invalid config value for resource ConfigResource(type=TOPIC, name='%s'): %s", topic, e.Message)
-}
-
-// ValidateTopic checks one override of a topic. The error is an *InvalidTopicConfig.
-func (s *Settings) ValidateTopic(name, value string) error {
-	return s.ValidateTopicAll(map[string]string{name: value})
+	return fmt.Sprintf("Invalid config value for resource ConfigResource(type=TOPIC, name='%s'): %s", topic, e.message)
 }
 
 // ValidateTopicAll checks all overrides of a topic, and the rules between properties. Call it
@@ -48,7 +43,7 @@ func (s *Settings) ValidateTopicAll(overrides map[string]string) error {
 	}
 	if len(unknown) > 0 {
 		// The message names the first in alphabetical order, so that it does not depend on the order of the map.
-		return &InvalidTopicConfig{Message: "Unknown topic config name: " + slices.Min(unknown)}
+		return &InvalidTopicConfig{message: "Unknown topic config name: " + slices.Min(unknown)}
 	}
 	if err := CheckTopicValues(overrides); err != nil {
 		return err
@@ -59,7 +54,7 @@ func (s *Settings) ValidateTopicAll(overrides map[string]string) error {
 	minLag := inEffect.int64("min.compaction.lag.ms")
 	maxLag := inEffect.int64("max.compaction.lag.ms")
 	if minLag > maxLag {
-		return &InvalidTopicConfig{Message: "conflict topic config setting min.compaction.lag.ms (" + strconv.FormatInt(minLag, 10) +
+		return &InvalidTopicConfig{message: "conflict topic config setting min.compaction.lag.ms (" + strconv.FormatInt(minLag, 10) +
 			") > max.compaction.lag.ms (" + strconv.FormatInt(maxLag, 10) + ")"}
 	}
 	if err := s.Broker().checkTiered(overrides, inEffect); err != nil {

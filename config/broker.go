@@ -48,7 +48,7 @@ type Broker struct {
 	// over its partitions. With 0, this broker does not vote.
 	FailoverTimeout time.Duration
 	ClusterName     string // gracchus.cluster.name; "" if the cluster has none
-	ProtocolVersion string // inter.broker.protocol.version as given, e.g. "3.9-IV0"
+	protocolVersion string // inter.broker.protocol.version as given, e.g. "3.9-IV0"
 	AllowsFaults    bool   // gracchus.faults.enable
 
 	DelegationTokens     DelegationTokens

@@ -87,7 +87,7 @@ func newBroker(v values, given map[string]string, java JVM) *Broker {
 		ReservedMaxID:   v.int32("reserved.broker.max.id"),
 		ClusterName:     v.string("gracchus.cluster.name"),
 		Rack:            v.string("broker.rack"),
-		ProtocolVersion: v.string("inter.broker.protocol.version"),
+		protocolVersion: v.string("inter.broker.protocol.version"),
 		RequestTimeout:  v.millis("request.timeout.ms"),
 		FailoverTimeout: v.millis("gracchus.failover.timeout.ms"),
 		Storage:         storageOf(v),

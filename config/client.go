@@ -195,7 +195,7 @@ func clientModules(given map[string]string, java JVM) ([]jaas.Entry, error) {
 		return []jaas.Entry{e}, err
 	}
 	const section = "KafkaClient"
-	entries := java.Logins[section]
+	entries := java.logins[section]
 	for _, e := range entries {
 		if err := checkLogin(e); err != nil {
 			return nil, fmt.Errorf("%s: section %s: %w", java.Properties[jvm.LoginFile], section, err)

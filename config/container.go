@@ -141,11 +141,11 @@ func containerJVM(c *imageenv.Container) (JVM, error) {
 	}
 	// The login for ZooKeeper is in the section "Client", unless a system property names another.
 	if section, entries := sectionOf(java, clientSectionProperty, "Client"); len(entries) == 0 {
-		if java.Logins == nil {
-			java.Logins = map[string][]jaas.Entry{}
+		if java.logins == nil {
+			java.logins = map[string][]jaas.Entry{}
 		}
 		options := map[string]string{"username": c.ZooKeeperUser.Name, "password": c.ZooKeeperUser.Password}
-		java.Logins[section] = []jaas.Entry{{Class: digestModule, Options: options}}
+		java.logins[section] = []jaas.Entry{{Class: digestModule, Options: options}}
 	}
 	return java, nil
 }

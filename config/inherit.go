@@ -13,7 +13,7 @@ func CheckTopicValues(own map[string]string) error {
 		p := &topicTable.rows[i]
 		if value, given := own[p.name]; given {
 			if _, invalid := p.parse(value); invalid != nil {
-				return &InvalidTopicConfig{Message: invalid.Error(), isAboutOneValue: true}
+				return &InvalidTopicConfig{message: invalid.Error(), isAboutOneValue: true}
 			}
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // server.properties. They are in environment variables such as KAFKA_OPTS and JAVA_TOOL_OPTIONS.
 type JVM struct {
 	Properties map[string]string       // Java system properties
-	Logins     map[string][]jaas.Entry // the sections of the file that java.security.auth.login.config names
+	logins     map[string][]jaas.Entry // the sections of the file that java.security.auth.login.config names
 }
 
 // readJVM reads the options in the environment of this process.
@@ -56,7 +56,7 @@ func jvmOf(getenv func(name string) string) (JVM, error) {
 	// Values in the login file can refer to system properties, as in ${user.home}.
 	known := systemProperties()
 	maps.Copy(known, j.Properties)
-	if j.Logins, err = jaas.ParseFile(text, known); err != nil {
+	if j.logins, err = jaas.ParseFile(text, known); err != nil {
 		return j, loginFileError(path, err)
 	}
 	return j, nil

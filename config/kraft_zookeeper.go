@@ -33,7 +33,7 @@ func (c kraftSettings) chooseZooKeeper(ownListeners []Listener) error {
 	}
 	isFirst := len(ownListeners) > 0 && c.namesThisProcess(firstEntry, host)
 	isOnly := isFirst && len(controllers) == 1
-	if isOnly && (Listener{Host: host}).Loopback() {
+	if isOnly && (Listener{Host: host}).isLoopback() {
 		return nil // no other broker could reach this controller, so the embedded ZooKeeper is enough
 	}
 	if err := c.checkPlaintext(); err != nil {
@@ -93,7 +93,7 @@ func (c kraftSettings) namesThisProcess(entry, host string) bool {
 	}
 	// The host is this container if it is a loopback address, or if the container advertises it.
 	advertised := strings.ToLower(c.Properties["advertised.listeners"])
-	return Listener{Host: host}.Loopback() || strings.Contains(advertised, "://"+strings.ToLower(host)+":")
+	return Listener{Host: host}.isLoopback() || strings.Contains(advertised, "://"+strings.ToLower(host)+":")
 }
 
 // checkPlaintext returns an error if the controllers use TLS or SASL. The built-in ZooKeeper would let

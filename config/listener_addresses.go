@@ -28,8 +28,8 @@ func (l Listener) Everywhere() bool {
 	return l.Host == "" || (err == nil && ip.IsUnspecified())
 }
 
-// Loopback reports whether the listener can be reached only from its own host.
-func (l Listener) Loopback() bool {
+// isLoopback reports whether the listener can be reached only from its own host.
+func (l Listener) isLoopback() bool {
 	ip, err := netip.ParseAddr(l.Host)
 	return strings.EqualFold(l.Host, "localhost") || (err == nil && ip.IsLoopback())
 }
@@ -60,7 +60,7 @@ func (b *Broker) DescribeListener(endpoint Listener) (sentence string, surprisin
 		return fmt.Sprintf("clients of listener %s are sent to %s, which is no address of a machine: set advertised.listeners",
 			endpoint.Name, address), true
 	}
-	if endpoint.Loopback() && !b.Listeners[i].Loopback() {
+	if endpoint.isLoopback() && !b.Listeners[i].isLoopback() {
 		const text = "listener %s is open to other machines, but clients that come by it are sent to %s, which is their own machine"
 		// A broker in a container advertises a loopback address on purpose, for the clients on the container's host.
 		// The loopback address is on purpose if b.Advertised names a host. That host must come from

@@ -58,24 +58,24 @@ func withStoredRelayValues(overrides map[string]string) map[string]string {
 func checkRelay(own map[string]string, v values) error {
 	settings, err := relayconfig.Parse(own)
 	if err != nil {
-		return &InvalidTopicConfig{Message: "Invalid relay settings: " + err.Error()}
+		return &InvalidTopicConfig{message: "Invalid relay settings: " + err.Error()}
 	}
 	if settings == nil { // not a relay topic
 		return nil
 	}
 	if v.bool(groupconfig.TopicEnable) { // this setting makes a topic a dead letter topic of share groups
-		return &InvalidTopicConfig{Message: "A relay topic cannot take dead letters. Remove " + groupconfig.TopicEnable + "."}
+		return &InvalidTopicConfig{message: "A relay topic cannot take dead letters. Remove " + groupconfig.TopicEnable + "."}
 	}
 	stored := relayconfig.Required()
 	for _, name := range slices.Sorted(maps.Keys(stored)) {
 		if _, given := own[name]; given && v[name] != stored[name] {
-			return &InvalidTopicConfig{Message: fmt.Sprintf("A relay topic needs %s=%s, not %s. Remove that setting.",
+			return &InvalidTopicConfig{message: fmt.Sprintf("A relay topic needs %s=%s, not %s. Remove that setting.",
 				name, stored[name], v[name])}
 		}
 	}
 	// The relay writes its state into the topic's log, and a segment must hold each batch of that state.
 	if size := v.int32("segment.bytes"); size < relayconfig.MinSegmentBytes {
-		return &InvalidTopicConfig{Message: fmt.Sprintf("A relay topic needs segment.bytes of at least %d, not %d.",
+		return &InvalidTopicConfig{message: fmt.Sprintf("A relay topic needs segment.bytes of at least %d, not %d.",
 			relayconfig.MinSegmentBytes, size)}
 	}
 	return nil

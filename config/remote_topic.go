@@ -28,25 +28,25 @@ func localLimit(v values, totalName string) int64 {
 func (b *Broker) checkTiered(own map[string]string, v values) error {
 	switch {
 	case v.bool("remote.log.delete.on.disable") || v.bool("remote.log.copy.disable"):
-		return &InvalidTopicConfig{Message: "It is invalid to set `remote.log.delete.on.disable` or `remote.log.copy.disable` " +
+		return &InvalidTopicConfig{message: "It is invalid to set `remote.log.delete.on.disable` or `remote.log.copy.disable` " +
 			"under Zookeeper's mode."}
 	case !v.bool(remoteconfig.TopicEnable):
 		return nil
 	case b.Remote == nil:
 		return &InvalidTopicConfig{
-			Message:         "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.",
+			message:         "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.",
 			isAboutOneValue: true,
 		}
 	case relayconfig.Enabled(own):
-		return &InvalidTopicConfig{Message: "A relay topic cannot use tiered storage. Set " +
+		return &InvalidTopicConfig{message: "A relay topic cannot use tiered storage. Set " +
 			remoteconfig.TopicEnable + " for its target topics instead."}
 	case slices.Contains(v.list("cleanup.policy"), "compact"):
-		return &InvalidTopicConfig{Message: "Remote log storage is unsupported for the compacted topics", isAboutOneValue: true}
+		return &InvalidTopicConfig{message: "Remote log storage is unsupported for the compacted topics", isAboutOneValue: true}
 	}
 	for _, totalName := range []string{"retention.bytes", "retention.ms"} {
 		localName := "local." + totalName
 		if err := checkLocalLimit(localName, v.int64(localName), totalName, max(v.int64(totalName), -1)); err != nil {
-			return &InvalidTopicConfig{Message: err.Error(), isAboutOneValue: true}
+			return &InvalidTopicConfig{message: err.Error(), isAboutOneValue: true}
 		}
 	}
 	return nil

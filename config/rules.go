@@ -16,9 +16,9 @@ func checkRules(b *Broker, v values) error {
 		return wrongValue("broker.id", v.string("broker.id"),
 			fmt.Sprintf("at most reserved.broker.max.id, which is %d, while broker.id.generation.enable is true", b.ReservedMaxID))
 	}
-	releaseNumber, _, _ := splitRelease(b.ProtocolVersion) // "3.9" also for "3.9-IV0" and "3.9.2"
+	releaseNumber, _, _ := splitRelease(b.protocolVersion) // "3.9" also for "3.9-IV0" and "3.9.2"
 	if releaseNumber != "3.9" {
-		return notSupported("inter.broker.protocol.version", b.ProtocolVersion, "only 3.9 is supported")
+		return notSupported("inter.broker.protocol.version", b.protocolVersion, "only 3.9 is supported")
 	}
 	if b.Log.SegmentMS < 1 {
 		err := wrongValue("log.roll.ms", v.string("log.roll.ms"), "a whole number from 1")

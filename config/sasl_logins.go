@@ -22,7 +22,7 @@ func loginsOf(b *Broker, l Listener, property string, given map[string]string) (
 		return []jaas.Entry{e}, err
 	}
 	for _, section := range []string{strings.ToLower(l.Name) + ".KafkaServer", "KafkaServer"} {
-		entries := b.JVM.Logins[section]
+		entries := b.JVM.logins[section]
 		for _, e := range entries {
 			if err := checkLogin(e); err != nil {
 				return nil, fmt.Errorf("%s: section %s: %w", b.JVM.Properties[jvm.LoginFile], section, err)

@@ -79,7 +79,7 @@ func TestLoginFile(t *testing.T) {
 	if m, ok := b.OwnLogin("INT"); !ok || m.Logins[0].Options["username"] != "broker" {
 		t.Errorf("INT has %v", m.Logins)
 	}
-	if b.JVM.Properties["name"] != "bob" || len(b.JVM.Logins["KafkaClient"]) != 1 {
+	if b.JVM.Properties["name"] != "bob" || len(b.JVM.logins["KafkaClient"]) != 1 {
 		t.Errorf("JVM %v", b.JVM)
 	}
 	// A property is stronger than the file, and the file is not read again.

@@ -82,7 +82,7 @@ func TestTopicsGetWhatTheBrokerHas(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := s.Topic(map[string]string{"segment.bytes": "100", "retention.bytes": "nonsense", "min.insync.replicas": " 2 ", "leader.replication.throttled.replicas": "0:1, 1:2"})
-	want := DefaultTopic()
+	want := defaultTopic(t)
 	want.RetentionMS, want.SegmentMS, want.SegmentJitterMS, want.FlushMS = -1, hourMS, 7, 9
 	want.LocalRetentionMS = -1
 	want.TimestampBeforeMaxMS, want.TimestampAfterMaxMS = 100, 200
@@ -96,6 +96,16 @@ func TestTopicsGetWhatTheBrokerHas(t *testing.T) {
 	}
 }
 
+// defaultTopic returns the configuration of a topic if neither the broker nor the topic has any settings.
+func defaultTopic(t *testing.T) *Topic {
+	t.Helper()
+	s, _, err := Parse(map[string]string{"zookeeper.connect": "h:1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s.Topic(nil)
+}
+
 func TestDefaultTopic(t *testing.T) {
 	want := &Topic{
 		SegmentBytes: 1 << 30, SegmentMS: 7 * 24 * hourMS, SegmentIndexBytes: 10 << 20, IndexIntervalBytes: 4096, FileDeleteDelayMS: minuteMS,
@@ -104,7 +114,7 @@ func TestDefaultTopic(t *testing.T) {
 		TimestampBeforeMaxMS: math.MaxInt64, TimestampAfterMaxMS: math.MaxInt64, MinInsyncReplicas: 1, DeleteRetentionMS: 24 * hourMS,
 		MaxCompactionLagMS: math.MaxInt64, MinCleanableDirtyRatio: 0.5, DownConversion: true, LocalRetentionMS: 7 * 24 * hourMS, LocalRetentionBytes: -1,
 	}
-	if got := DefaultTopic(); !reflect.DeepEqual(got, want) {
+	if got := defaultTopic(t); !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
 }

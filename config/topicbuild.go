@@ -9,13 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 )
 
-// DefaultTopic returns the configuration of a topic if neither the broker nor the topic has any
-// settings.
-func DefaultTopic() *Topic {
-	v, _ := brokerTable.parseAll(nil)
-	return topicFrom(v, nil, nil)
-}
-
 // Topic returns the configuration of a topic with these overrides, from /config/topics/<name>. The values were checked when they
 // were set. If one does not parse nevertheless, it is ignored, because the broker must still serve the topic.
 func (s *Settings) Topic(overrides map[string]string) *Topic {

@@ -38,7 +38,7 @@ const (
 func (w Web) Address() string { return net.JoinHostPort(w.Host, strconv.Itoa(w.Port)) }
 
 // Loopback reports whether the port can be reached only from the broker's own host.
-func (w Web) Loopback() bool { return Listener{Host: w.Host}.Loopback() }
+func (w Web) Loopback() bool { return Listener{Host: w.Host}.isLoopback() }
 
 func webOf(v values) (Web, error) {
 	w := Web{
@@ -88,7 +88,7 @@ func allowLocalActions(given map[string]string) {
 	for _, address := range addresses {
 		hostPort := address[strings.LastIndex(address, "/")+1:] // without the NAME:// of a listener
 		host, _, err := net.SplitHostPort(trim(hostPort))
-		if err != nil || !(Listener{Host: host}).Loopback() {
+		if err != nil || !(Listener{Host: host}).isLoopback() {
 			return
 		}
 	}

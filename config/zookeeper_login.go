@@ -74,7 +74,7 @@ func (z *ZooKeeper) checkACL() error {
 // sectionOf returns the section of the login file that a system property names, or else the section defaultName.
 func sectionOf(java JVM, property, defaultName string) (name string, entries []jaas.Entry) {
 	name = cmp.Or(java.Properties[property], defaultName)
-	return name, java.Logins[name]
+	return name, java.logins[name]
 }
 
 // zooKeeperLoginOf returns the login from the first login module in the section Client, or nil if there is no such section.

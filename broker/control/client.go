@@ -48,9 +48,6 @@ func RenewCertificates(ctx context.Context, settings *config.Settings) ([]Renewa
 	return renewals, nil
 }
 
-// ErrNoLocalBroker says that no broker with the given settings runs on this host.
-var ErrNoLocalBroker = errors.New("no broker runs")
-
 // LocalTransport returns a way to send HTTP requests to the running broker with these settings, on the
 // same host and without authentication. Only the broker's user and root can use it. The broker serves /certificates,
 // /healthz, /readyz and /safe-to-stop, and /url with the address of the console.
@@ -73,8 +70,8 @@ func LocalTransport(settings *config.Settings) http.RoundTripper {
 					return nil, fmt.Errorf("connect to the broker at %s: %w", socket, err)
 				}
 			}
-			return nil, fmt.Errorf("%w in %s: give the same server.properties and the same --override as to gracchus start",
-				ErrNoLocalBroker, strings.Join(dirs, ", "))
+			return nil, fmt.Errorf("no broker runs in %s: give the same server.properties and the same --override as to gracchus start",
+				strings.Join(dirs, ", "))
 		},
 	}
 }
