@@ -262,10 +262,15 @@ func testLagLeavesOutAGap(t *testing.T, brokers int) {
 		}
 		reported := 0
 		for _, n := range s.Nodes {
-			for _, l := range n.Broker().Parts().Lags.Report(t.Context()) {
+			values := simulator.Scrape(t, n.Broker()).Values
+			for name := range committed {
+				got, has := values[`kafka_consumergroup_lag{consumergroup="`+name+`",partition="0",topic="t"}`]
+				if !has {
+					continue
+				}
 				reported++
-				if l.Lag != want[l.Group] {
-					t.Errorf("broker %d reports %+v, want a lag of %d", n.ID, l, want[l.Group])
+				if int64(got) != want[name] {
+					t.Errorf("broker %d reports a lag of %v for group %s, want %d", n.ID, got, name, want[name])
 				}
 			}
 		}

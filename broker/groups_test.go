@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -227,28 +226,25 @@ func TestLagsInBubble(t *testing.T) {
 		done := make(chan struct{})
 		brokers[coordinator].Parts().Coordinators.Groups.CommitOffsets(commit, func() { close(done) })
 		<-done
-		report := func() string {
-			var lines []string
-			for _, l := range brokers[coordinator].Parts().Lags.Report(t.Context()) {
-				lines = append(lines, fmt.Sprintf("%s %v: %d of %d, %d behind", l.Group, l.TopicPartition, l.Committed, l.End, l.Lag))
-			}
-			return strings.Join(lines, "\n")
-		}
-		if got, want := report(), "g t-0: 5 of 5, 0 behind\ng t-1: 2 of 5, 3 behind\ng t-2: 9 of 5, 0 behind"; got != want {
-			t.Errorf("got\n%s\nwant\n%s", got, want)
-		}
+		const lags = `
+			kafka_consumergroup_current_offset{consumergroup="g",partition="0",topic="t"} 5
+			kafka_consumergroup_current_offset{consumergroup="g",partition="1",topic="t"} 2
+			kafka_consumergroup_current_offset{consumergroup="g",partition="2",topic="t"} 9
+			kafka_consumergroup_lag{consumergroup="g",partition="0",topic="t"} 0
+			kafka_consumergroup_lag{consumergroup="g",partition="1",topic="t"} 3
+			kafka_consumergroup_lag{consumergroup="g",partition="2",topic="t"} 0
+		`
+		simulator.Scrape(t, brokers[coordinator]).Expect(t, lags+"gracchus_consumergroup_lags_stale 0")
 		for id, b := range brokers {
-			if id != coordinator && len(b.Parts().Lags.Report(t.Context())) > 0 {
+			if id != coordinator && simulator.Scrape(t, b).Sum(`kafka_consumergroup_.*`) > 0 {
 				t.Errorf("broker %d reports the lag of a group that it does not coordinate", id)
 			}
 		}
-		// If a lag cannot be determined, it is unknown.
+		// If a leader is gone, the lag in its partition keeps its last value, and counts as stale.
 		gone := coordinator%3 + 1
 		simulator.Stop(t, brokers[gone])
 		synctest.Wait()
-		if got := report(); strings.Count(got, " of 5,") != 2 || strings.Count(got, " of -1, -1 behind") != 1 {
-			t.Errorf("with broker %d stopped, want two known lags and one unknown:\n%s", gone, got)
-		}
+		simulator.Scrape(t, brokers[coordinator]).Expect(t, lags+"gracchus_consumergroup_lags_stale 1")
 		for id, b := range brokers {
 			if id != gone {
 				simulator.Stop(t, b)

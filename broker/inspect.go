@@ -51,7 +51,6 @@ type Parts struct {
 	Replicas     *replica.Replicas
 	Coordinators *coordinators.Set
 	Shares       *share.Manager
-	Lags         *lag.Reporter
 	GroupLosses  *lag.GroupLosses
 	QueueLosses  *lag.QueueLosses
 	Controller   *controller.Controller
@@ -85,7 +84,6 @@ func (b *Broker) Parts() Parts {
 		Replicas:       p.replicas,
 		Coordinators:   p.coordinators,
 		Shares:         p.shares,
-		Lags:           p.lags,
 		GroupLosses:    p.groupLosses,
 		QueueLosses:    p.queueLosses,
 		Controller:     p.controller,

@@ -94,10 +94,9 @@ func searchPartition(sorted []Partition, id int32) (i int, found bool) {
 //
 // Apply takes ownership of all slices.
 type Update struct {
-	ControllerID    int32 // -1 if there is none
-	ControllerEpoch int32
-	Brokers         []Broker
-	Topics          []TopicUpdate
+	ControllerID int32 // -1 if there is none
+	Brokers      []Broker
+	Topics       []TopicUpdate
 }
 
 // TopicUpdate contains the changed partitions of one topic.

@@ -14,19 +14,18 @@ const Shards = 256
 // Snapshot is the state of the cluster at one moment. It is immutable, so it can be read
 // without locks and kept for any time. View.Snapshot returns the newest one.
 type Snapshot struct {
-	controllerID    int32
-	controllerEpoch int32
-	brokers         []Broker // sorted by id
-	links           Links
-	silent          []int32 // see SilentBrokers
-	topics          [Shards]map[string]*Topic
-	topicsByID      [Shards]map[protocol.TopicID]*Topic
-	topicCount      int
-	partitionCount  int
-	leaderless      int                    // the number of partitions without a leader
-	notPreferred    int                    // the number of partitions that their preferred replica does not lead
-	counts          map[int32]brokerCounts // by broker id; only for brokers with replicas or leaderships
-	replaced        chan struct{}          // closed when there is a newer snapshot
+	controllerID   int32
+	brokers        []Broker // sorted by id
+	links          Links
+	silent         []int32 // see SilentBrokers
+	topics         [Shards]map[string]*Topic
+	topicsByID     [Shards]map[protocol.TopicID]*Topic
+	topicCount     int
+	partitionCount int
+	leaderless     int                    // the number of partitions without a leader
+	notPreferred   int                    // the number of partitions that their preferred replica does not lead
+	counts         map[int32]brokerCounts // by broker id; only for brokers with replicas or leaderships
+	replaced       chan struct{}          // closed when there is a newer snapshot
 }
 
 // brokerCounts counts the partitions of one broker.
@@ -40,10 +39,6 @@ func (s *Snapshot) Replaced() <-chan struct{} { return s.replaced }
 
 // ControllerID returns the controller's broker id, or -1.
 func (s *Snapshot) ControllerID() int32 { return s.controllerID }
-
-// ControllerEpoch returns the epoch of the controller that sent the last update. It is 0
-// before the first update.
-func (s *Snapshot) ControllerEpoch() int32 { return s.controllerEpoch }
 
 // Brokers returns the live brokers, sorted by id. The slice is shared; do not modify it.
 func (s *Snapshot) Brokers() []Broker { return s.brokers }

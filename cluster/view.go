@@ -66,7 +66,6 @@ func (s *Snapshot) Sleep(ctx context.Context, d time.Duration) error {
 func (v *View) Apply(u Update) (removed []protocol.TopicPartition) {
 	v.replace(func(m *merger) {
 		m.next.controllerID = u.ControllerID
-		m.next.controllerEpoch = u.ControllerEpoch
 		m.next.brokers = sortedBrokers(u.Brokers)
 		for _, t := range u.Topics {
 			m.merge(t)

@@ -226,10 +226,10 @@ func TestBrokersAreReplaced(t *testing.T) {
 		t.Errorf("an empty view has controller %d and brokers %v, want -1 and none", s.ControllerID(), s.Brokers())
 	}
 	endpoint := cluster.Endpoint{Listener: "PLAINTEXT", Host: "h", Port: 9092, SecurityProtocol: "PLAINTEXT"}
-	v.Apply(cluster.Update{ControllerID: 2, ControllerEpoch: 7, Brokers: []cluster.Broker{{ID: 3}, {ID: 1, Endpoints: []cluster.Endpoint{endpoint}}}})
+	v.Apply(cluster.Update{ControllerID: 2, Brokers: []cluster.Broker{{ID: 3}, {ID: 1, Endpoints: []cluster.Endpoint{endpoint}}}})
 	s := v.Snapshot()
-	if s.ControllerID() != 2 || s.ControllerEpoch() != 7 {
-		t.Errorf("controller %d with epoch %d, want 2 with 7", s.ControllerID(), s.ControllerEpoch())
+	if s.ControllerID() != 2 {
+		t.Errorf("controller %d, want 2", s.ControllerID())
 	}
 	b, ok := s.Broker(1)
 	if e, has := b.Endpoint("PLAINTEXT"); !ok || !has || e != endpoint {

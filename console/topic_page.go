@@ -16,7 +16,6 @@ import (
 
 type topicPage struct {
 	Name       string
-	Internal   bool
 	List       *list
 	Partitions []partitionRow // the rows of the current page
 	Count      int            // the number of all partitions
@@ -78,7 +77,7 @@ func showTopic(r *request) error {
 	if err != nil {
 		return err
 	}
-	p := topicPage{Name: name, Internal: topic.IsInternal, Count: len(topic.Partitions), Records: unknown, Bytes: unknown}
+	p := topicPage{Name: name, Count: len(topic.Partitions), Records: unknown, Bytes: unknown}
 	facts := p.readParts(r, topic)
 	p.Waits = diagnose.Waits(facts.waits.Sorted())
 	rows := make([]partitionRow, 0, len(topic.Partitions))

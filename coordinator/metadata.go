@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -13,7 +12,6 @@ import (
 // MetadataChange says that topics or partitions were created or deleted. Changes of leaders or
 // replicas are not reported.
 type MetadataChange struct {
-	Snapshot *cluster.Snapshot // the cluster after the change
 	// Created are the topics that are new or have new partitions. A topic that replaces another one
 	// of the same name is new, and the partitions of the old one are in Deleted.
 	Created []string

@@ -65,7 +65,6 @@ func (w *consumerWorld) setTopic(name string, partitions int) coordinator.Metada
 		u.Partitions = append(u.Partitions, cluster.Partition{ID: int32(i), Leader: leader})
 	}
 	change.Deleted = w.view.Apply(cluster.Update{Topics: []cluster.TopicUpdate{u}})
-	change.Snapshot = w.view.Snapshot()
 	return change
 }
 

@@ -5,8 +5,6 @@
 package lag
 
 import (
-	"context"
-
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/group"
@@ -44,27 +42,4 @@ type Reporter struct {
 	Replicas *replica.Replicas
 
 	gapCache gapCache
-}
-
-// Report returns the lag of every group in every partition with a committed offset, sorted
-// by group and partition. It sends ListOffsets requests to the other leaders. If a leader does
-// not respond before ctx ends, the values for its partitions are Unknown.
-func (r *Reporter) Report(ctx context.Context) []Lag {
-	var offsets committed
-	offsets.read(r.Groups.AllOffsets())
-	endsByPartition := make(map[protocol.TopicPartition]int64, len(offsets.partitions))
-	for _, p := range offsets.partitions {
-		endsByPartition[p.TopicPartition] = Unknown
-	}
-	r.FetchEnds(ctx, endsByPartition)
-	endsByIndex := make([]int64, len(offsets.partitions)) // the iterator below finds a partition's end by its index
-	for i, p := range offsets.partitions {
-		endsByIndex[i] = endsByPartition[p.TopicPartition]
-	}
-	offsets.gaps = r.Gaps(ctx, offsets.lagging(endsByIndex))
-	var lags []Lag
-	for _, l := range offsets.lags(endsByIndex) {
-		lags = append(lags, l)
-	}
-	return lags
 }

@@ -108,12 +108,36 @@ func TestSumsFollowTheReport(t *testing.T) {
 	})
 }
 
+// report returns the lag of every group in every partition with a committed offset, sorted
+// by group and partition. It sends ListOffsets requests to the other leaders. If a leader does
+// not respond before ctx ends, the values for its partitions are Unknown.
+// It computes all from scratch, so the sums are compared with it.
+func (r *Reporter) report(ctx context.Context) []Lag {
+	var offsets committed
+	offsets.read(r.Groups.AllOffsets())
+	endsByPartition := make(map[protocol.TopicPartition]int64, len(offsets.partitions))
+	for _, p := range offsets.partitions {
+		endsByPartition[p.TopicPartition] = Unknown
+	}
+	r.FetchEnds(ctx, endsByPartition)
+	endsByIndex := make([]int64, len(offsets.partitions)) // the iterator below finds a partition's end by its index
+	for i, p := range offsets.partitions {
+		endsByIndex[i] = endsByPartition[p.TopicPartition]
+	}
+	offsets.gaps = r.Gaps(ctx, offsets.lagging(endsByIndex))
+	var lags []Lag
+	for _, l := range offsets.lags(endsByIndex) {
+		lags = append(lags, l)
+	}
+	return lags
+}
+
 // sumsOfReport returns the lag of each group in a full report, and the number of topics that the groups read.
 func (l *lab) sumsOfReport() (sums map[string]int64, topics int) {
 	ctx, cancel := context.WithTimeout(l.t.Context(), time.Second)
 	defer cancel()
 	sums, read := map[string]int64{}, map[string]bool{}
-	for _, one := range l.Report(ctx) {
+	for _, one := range l.report(ctx) {
 		read[one.Topic] = true
 		if _, seen := sums[one.Group]; !seen {
 			sums[one.Group] = Unknown

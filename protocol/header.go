@@ -25,8 +25,7 @@ type RequestHeader struct {
 	Version       int16
 	CorrelationID int32
 	// ClientID is empty both for an empty and for an absent id.
-	ClientID    string
-	HasClientID bool
+	ClientID string
 }
 
 // neverFlexible marks keys whose headers carry no tagged fields in any version. It is above all real versions.
@@ -86,7 +85,6 @@ func ParseRequestHeaderReusing(frame []byte, clientID string) (h RequestHeader, 
 		return h, r.Rest(), nil // the one request that has no client id
 	}
 	if n := r.Int16(); n >= 0 { // the client id's length, or −1 for null; it is an int16 even in the flexible header
-		h.HasClientID = true
 		if id := r.Take(int(n)); string(id) == clientID { // the comparison does not allocate
 			h.ClientID = clientID
 		} else {

@@ -37,7 +37,7 @@ func TestHeadersAgainstKmsg(t *testing.T) {
 			}
 			h, body, err := ParseRequestHeader(frame[4:])
 			hasClient := key != ControlledShutdown || v != 0
-			wantHeader := RequestHeader{Key: key, Version: v, CorrelationID: 7, HasClientID: hasClient}
+			wantHeader := RequestHeader{Key: key, Version: v, CorrelationID: 7}
 			if hasClient {
 				wantHeader.ClientID = "client"
 			}
@@ -101,7 +101,7 @@ func TestParseRequestHeaderRefuses(t *testing.T) {
 
 func TestParseRequestHeaderSkipsTags(t *testing.T) {
 	h, body, err := ParseRequestHeader([]byte("\x00\x03\x00\x09\x00\x00\x00\x05\x00\x00\x02\x00\x02ab\x80\x01\x00body"))
-	if err != nil || string(body) != "body" || !h.HasClientID || h.ClientID != "" {
+	if err != nil || string(body) != "body" || h.ClientID != "" {
 		t.Errorf("header %+v, body %q, error %v; want an empty client id and the body after the tags", h, body, err)
 	}
 }

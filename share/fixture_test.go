@@ -362,7 +362,7 @@ func (f *fixture) describe(resp Response) string {
 		name("ack:", r.AckErr)
 		var ends []int64
 		for _, part := range r.Records {
-			data, err := part.AppendTo(nil)
+			data, err := part.batches()
 			for f.must(err); len(data) > 0; {
 				var entry record.Batch
 				entry, data, err = record.NextEntry(data)
@@ -478,3 +478,6 @@ func (s *fakeStore) Replace(key state.Key, stateEpoch int32, start int64, done f
 	s.mu.Unlock()
 	done(nil)
 }
+
+// batches returns the batches of a part, as a response would have them.
+func (p *Part) batches() ([]byte, error) { return p.Range.AppendTo(append([]byte(nil), p.Data...)) }

@@ -45,7 +45,7 @@ func (w *worker) fetchSent(deliveries string, want ...int64) {
 	resp := <-w.begin()
 	var sent []int64
 	for _, part := range resp.Results[0].Records {
-		data, err := part.AppendTo(nil)
+		data, err := part.batches()
 		for f.must(err); len(data) > 0; {
 			var b record.Batch
 			b, data, err = record.Next(data)

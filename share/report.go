@@ -2,7 +2,6 @@ package share
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strconv"
 
@@ -42,13 +41,6 @@ func (m *Manager) Status(group string) []sharestatus.Partition {
 		partitions = append(partitions, r.Partition)
 	}
 	return partitions
-}
-
-// Groups returns the groups of which this broker has share-partitions, in order.
-func (m *Manager) Groups() []string {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return slices.Sorted(maps.Keys(m.partitions))
 }
 
 // WriteMetrics writes the metrics of sessions and share-partitions, if there are any.

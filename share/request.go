@@ -114,9 +114,6 @@ func (p *Part) Release() {
 // Size returns the bytes of the batches.
 func (p *Part) Size() int { return p.Len + len(p.Data) }
 
-// AppendTo appends the batches to dst.
-func (p *Part) AppendTo(dst []byte) ([]byte, error) { return p.Range.AppendTo(append(dst, p.Data...)) }
-
 // Bytes returns the size of the records.
 func (r *Result) Bytes() (n int) {
 	for i := range r.Records {

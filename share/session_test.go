@@ -96,8 +96,11 @@ func TestThousandsOfSessions(t *testing.T) {
 			w.disconnect()
 		}
 		time.Sleep(machine.KeepUnused + time.Second)
-		if n := f.m.memory.Used(); n != 0 || len(f.m.Groups()) != 0 {
-			f.Errorf("%d bytes and the groups %v are left", n, f.m.Groups())
+		f.m.mu.RLock()
+		groups := len(f.m.partitions)
+		f.m.mu.RUnlock()
+		if n := f.m.memory.Used(); n != 0 || groups != 0 {
+			f.Errorf("%d bytes and %d groups are left", n, groups)
 		}
 		f.worker().fetch("0-0×2")
 	})

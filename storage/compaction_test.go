@@ -37,7 +37,7 @@ func TestLogsAreCompacted(t *testing.T) {
 		time.Sleep(16 * time.Second)
 		synctest.Wait()
 		cleaned := log.Compactor.CleanedOffset()
-		if cleaned <= 0 || log.Size() >= size/2 || s.cleaner.Status().LastRun.IsZero() {
+		if cleaned <= 0 || log.Size() >= size/2 {
 			t.Errorf("cleaned offset %d, %d of %d bytes, status %+v; want at most half of the bytes", cleaned, log.Size(), size, s.cleaner.Status())
 		}
 		if got, want := withoutTrailer(get(t, mem, "/a/"+cleanerFile)), fmt.Sprintf("0\n1\nt 0 %d\n", cleaned); got != want {

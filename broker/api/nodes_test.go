@@ -369,7 +369,7 @@ func (ns *nodes) tellAll() {
 func (ns *nodes) update() cluster.Update {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
-	u := cluster.Update{ControllerID: 1, ControllerEpoch: 1}
+	u := cluster.Update{ControllerID: 1}
 	for id := range ns.brokers {
 		u.Brokers = append(u.Brokers, cluster.Broker{ID: id, Endpoints: []cluster.Endpoint{{Listener: "PLAINTEXT", Host: "host", Port: id, SecurityProtocol: "PLAINTEXT"}}})
 	}

@@ -189,7 +189,7 @@ func TestProduceByIDMissesAnotherTopicOfTheName(t *testing.T) {
 	w.lead("t", 1, 0)
 	req := produceOne("t", 0, 1, batch(1, 10))
 	req.Topics[0].TopicID = topicID("created again")
-	w.view.Apply(cluster.Update{ControllerID: self, ControllerEpoch: 3, Topics: []cluster.TopicUpdate{
+	w.view.Apply(cluster.Update{ControllerID: self, Topics: []cluster.TopicUpdate{
 		{Name: "t", ID: req.Topics[0].TopicID, Partitions: []cluster.Partition{{Leader: self, Replicas: []int32{self}, ISR: []int32{self}}}},
 	}})
 	if _, known := w.view.Snapshot().TopicByID(req.Topics[0].TopicID); !known {

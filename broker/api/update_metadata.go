@@ -66,9 +66,8 @@ func (h *fromController) applyMetadata(r *server.Request, req updatemetadata.Req
 	// same name.
 	after := h.view.Snapshot()
 	change := coordinator.MetadataChange{
-		Snapshot: after,
-		Created:  createdTopics(before, after, topics),
-		Deleted:  append(gone, partitionsOfDeletedTopics(after, topics)...),
+		Created: createdTopics(before, after, topics),
+		Deleted: append(gone, partitionsOfDeletedTopics(after, topics)...),
 	}
 	if len(change.Created)+len(change.Deleted) > 0 {
 		h.coordinators.MetadataChanged(change)

@@ -427,7 +427,7 @@ func TestGone(t *testing.T) {
 		})
 		view := cluster.NewView()
 		lives := func(ids ...int32) {
-			u := cluster.Update{ControllerID: 1, ControllerEpoch: 1}
+			u := cluster.Update{ControllerID: 1}
 			for _, id := range ids {
 				u.Brokers = append(u.Brokers, cluster.Broker{ID: id, Endpoints: []cluster.Endpoint{{Listener: "B", Host: "h", Port: id}}})
 			}

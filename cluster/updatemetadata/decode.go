@@ -22,7 +22,7 @@ type Request struct {
 // some partitions of each topic. It therefore changes only topics that s already has: a new topic would be incomplete.
 // Update filters r.Topics in place, so the caller must not use r.Topics or call Update again afterwards.
 func (r Request) Update(s *cluster.Snapshot) cluster.Update {
-	u := cluster.Update{ControllerID: r.ControllerID, ControllerEpoch: r.ControllerEpoch, Brokers: r.Brokers, Topics: r.Topics}
+	u := cluster.Update{ControllerID: r.ControllerID, Brokers: r.Brokers, Topics: r.Topics}
 	if r.Step == StepChanges {
 		u.Topics = slices.DeleteFunc(u.Topics, func(t cluster.TopicUpdate) bool {
 			known, exists := s.Topic(t.Name)

@@ -24,11 +24,10 @@ type Failover struct {
 
 // Eviction is the record of one eviction.
 type Eviction struct {
-	Member     struct{ Broker int }
-	By         int
-	Votes      []struct{ Evidence string }
-	BrokenLink bool
-	Timestamp  int64
+	Member    struct{ Broker int }
+	By        int
+	Votes     []struct{ Evidence string }
+	Timestamp int64
 }
 
 // Failover reads the state of fail-over. It does not use the links, and waits until ZooKeeper responds.

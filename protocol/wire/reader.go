@@ -27,9 +27,6 @@ type Reader struct {
 // each structure ends with tagged fields.
 func NewReader(b []byte, flexible bool) Reader { return Reader{rest: b, flexible: flexible} }
 
-// Flexible says whether the message has a flexible version.
-func (r *Reader) Flexible() bool { return r.flexible }
-
 // Len is the number of bytes left.
 func (r *Reader) Len() int { return len(r.rest) }
 

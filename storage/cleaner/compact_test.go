@@ -159,8 +159,8 @@ func TestCompaction(t *testing.T) {
 	if !slices.Equal(told, []int64{end}) || log.Compactor.CleanedOffset() != end {
 		t.Errorf("cleaned up to %v, %d; want %d", told, log.Compactor.CleanedOffset(), end)
 	}
-	if c.Status().LastRun.IsZero() || c.Status().DirtiestRatio != 1 {
-		t.Errorf("status %+v, want a time and a ratio of 1", c.Status())
+	if c.Status().DirtiestRatio != 1 {
+		t.Errorf("status %+v, want a ratio of 1", c.Status())
 	}
 	if c.CompactNext(t.Context()) || c.Status().DirtiestRatio != 0 {
 		t.Errorf("a compacted log was compacted again, or has the ratio %v instead of 0", c.Status().DirtiestRatio)
@@ -525,7 +525,7 @@ func TestUncleanable(t *testing.T) {
 		t.Errorf("%d compactions, cleaned offsets %d, %d and %d; want 2 and no compaction of the second log", compactions, logs[0].Compactor.CleanedOffset(), logs[1].Compactor.CleanedOffset(), logs[2].Compactor.CleanedOffset())
 	}
 	status := c.Status()
-	if len(status.Uncleanable) != 1 || status.Uncleanable[0].Partition.Topic != "t1" || !strings.Contains(status.Uncleanable[0].Err.Error(), "record") || status.Uncleanable[0].Since.IsZero() {
+	if len(status.Uncleanable) != 1 || status.Uncleanable[0].Partition.Topic != "t1" || !strings.Contains(status.Uncleanable[0].Err.Error(), "record") {
 		t.Errorf("status %+v, want t1-0 uncleanable because of its record", status)
 	}
 	if text := out.String(); strings.Count(text, "level=ERROR") != 1 || !strings.Contains(text, "partition=t1-0") {

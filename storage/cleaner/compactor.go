@@ -32,8 +32,7 @@ type compactor struct {
 	mu           sync.Mutex
 	extraThreads int // number of running threads, without the first one
 	states       map[*commitlog.Log]*state
-	lastRun      time.Time // when the logs were last checked
-	ratio        float64   // the greatest dirty ratio at that time
+	ratio        float64 // the greatest dirty ratio when the logs were last checked
 }
 
 // state is what the compactor knows about a log. Most logs have no state.
@@ -41,7 +40,6 @@ type state struct {
 	busy        bool      // it is being compacted
 	notBefore   time.Time // after a temporary failure: the earliest time of the next try
 	uncleanable error     // the log's content cannot be compacted, for this reason
-	since       time.Time // when uncleanable was set
 	seen        bool      // the current scan has found the log, so it still exists
 }
 
@@ -89,7 +87,7 @@ func (c *Cleaner) choose(ctx context.Context, now time.Time) (best candidate, fo
 			found = true
 		}
 	}
-	k.endScan(now, ratio)
+	k.endScan(ratio)
 	if found {
 		k.update(best.log, func(s *state) { s.busy = true })
 	}
@@ -119,10 +117,9 @@ func (k *compactor) available(log *commitlog.Log, now time.Time) bool {
 }
 
 // endScan stores the result of the check, and removes the states of logs that no longer exist.
-func (k *compactor) endScan(now time.Time, ratio float64) {
+func (k *compactor) endScan(ratio float64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.lastRun = now
 	k.ratio = ratio
 	for log, s := range k.states {
 		if !s.seen && !s.busy {
@@ -147,7 +144,6 @@ func (c *Cleaner) fail(log *commitlog.Log, err error, now time.Time, limits conf
 	default:
 		c.compactor.update(log, func(s *state) {
 			s.uncleanable = err
-			s.since = now
 			s.seen = true
 		})
 		c.logger.Error("a log cannot be compacted; it stays readable and writable, and compaction is tried again after the next start",

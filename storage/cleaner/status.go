@@ -2,17 +2,13 @@ package cleaner
 
 import (
 	"slices"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // Status is the current state of compaction.
 type Status struct {
-	// LastRun is when the cleaner last looked for a log to compact, or zero if it never has. If log.cleaner.enable is true, the time
-	// since then is at most log.cleaner.backoff.ms plus the duration of one compaction.
-	LastRun time.Time
-	// DirtiestRatio is the greatest dirty ratio of a log at that time.
+	// DirtiestRatio is the greatest dirty ratio of a log, when the cleaner last looked for a log to compact.
 	DirtiestRatio float64
 	// Uncleanable are the logs that are no longer compacted because of their content.
 	Uncleanable []Uncleanable
@@ -22,7 +18,6 @@ type Status struct {
 type Uncleanable struct {
 	Partition protocol.TopicPartition
 	Dir       string // the log directory
-	Since     time.Time
 	Err       error
 }
 
@@ -31,13 +26,12 @@ func (c *Cleaner) Status() Status {
 	k := &c.compactor
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	status := Status{LastRun: k.lastRun, DirtiestRatio: k.ratio}
+	status := Status{DirtiestRatio: k.ratio}
 	for log, s := range k.states {
 		if s.uncleanable != nil {
 			status.Uncleanable = append(status.Uncleanable, Uncleanable{
 				Partition: log.Partition(),
 				Dir:       log.Disk().Path(),
-				Since:     s.since,
 				Err:       s.uncleanable,
 			})
 		}

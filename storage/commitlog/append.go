@@ -47,11 +47,6 @@ func (w Writer) AppendAsLeader(b record.Batch, leaderEpoch int32, o producerstat
 
 // AppendVersion2Marker is AppendAsLeader for the commit or abort marker of a version 2 transaction (KIP-1228). It refuses a
 // late duplicate of a marker, which would end the producer's next transaction. See producerstate.State.GuardVersion2Marker.
-func (l *Log) AppendVersion2Marker(b record.Batch, leaderEpoch int32) (AppendInfo, error) {
-	return l.WithPriority(Ordinary).AppendVersion2Marker(b, leaderEpoch)
-}
-
-// AppendVersion2Marker is [Log.AppendVersion2Marker].
 func (w Writer) AppendVersion2Marker(b record.Batch, leaderEpoch int32) (info AppendInfo, err error) {
 	l := w.log
 	l.mu.Lock()
@@ -96,11 +91,6 @@ func (l *Log) appendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.
 
 // AppendOwn is AppendAsLeader for one or more batches that this broker has built, and that have no
 // producer id. It writes them together, so they must fit into one segment.
-func (l *Log) AppendOwn(batches []byte, leaderEpoch int32) (AppendInfo, error) {
-	return l.WithPriority(Ordinary).AppendOwn(batches, leaderEpoch)
-}
-
-// AppendOwn is [Log.AppendOwn].
 func (w Writer) AppendOwn(batches []byte, leaderEpoch int32) (AppendInfo, error) {
 	l := w.log
 	l.mu.Lock()

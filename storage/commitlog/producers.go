@@ -52,19 +52,8 @@ func (p *Producers) Has(producerID int64) bool {
 	return p.state.KnowsNextSequence(producerID)
 }
 
-// OldestTransaction returns the oldest open transaction. ok is false if none is open. It takes mu, unless no transaction
-// is unfinished.
-func (p *Producers) OldestTransaction() (t producerstate.OpenTransaction, ok bool) {
-	if p.firstUnstable.Load() == noUnstableOffset {
-		return producerstate.OpenTransaction{}, false
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.state.OldestTransaction()
-}
-
-// OpenSince returns the timestamp of the oldest open transaction, as OldestTransaction does, in
-// ms. It never waits for an append. ok is false if no transaction is open.
+// OpenSince returns the timestamp of the oldest open transaction, in ms. It never waits for an append. ok is false if no
+// transaction is open.
 func (p *Producers) OpenSince() (timestampMS int64, ok bool) {
 	since := p.openSince.Load()
 	return since, since != noOpenTransaction

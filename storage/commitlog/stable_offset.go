@@ -28,9 +28,9 @@ func (p *Producers) updateFirstUnstable() {
 		first = noUnstableOffset
 	}
 	p.firstUnstable.Store(first)
-	since := noOpenTransaction
-	if t, open := p.state.OldestTransaction(); open {
-		since = t.Timestamp
+	since, ok := p.state.OpenSince()
+	if !ok {
+		since = noOpenTransaction
 	}
 	p.openSince.Store(since)
 	p.unsettledGap.Store(p.state.Gap().Unsettled) // this method also runs whenever the state was replaced

@@ -39,7 +39,7 @@ func TestForgetBeforeKeepsLaterEpochs(t *testing.T) {
 	}
 	follow(data(7))
 	s.ForgetBefore(id, switched)
-	if _, open := s.OldestTransaction(); !open || s.Len() != 1 {
+	if _, open := s.OpenSince(); !open || s.Len() != 1 {
 		t.Fatal("an open transaction is forgotten")
 	}
 	follow(marker(7, 9)) // the switch aborts it

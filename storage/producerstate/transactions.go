@@ -34,22 +34,13 @@ type CompletedTxn struct {
 	LastStableOffset int64
 }
 
-// OpenTransaction is a transaction without a marker.
-type OpenTransaction struct {
-	ProducerID  int64
-	FirstOffset int64
-	// Timestamp is the timestamp of its first batch in ms. If the state was loaded from a
-	// snapshot, it is that of the newest batch in the snapshot.
-	Timestamp int64
-}
-
-// OldestTransaction returns the open transaction with the lowest first offset, for which
-// read_committed consumers wait. ok is false if none is open.
-func (s *State) OldestTransaction() (t OpenTransaction, ok bool) {
+// OpenSince returns the timestamp in ms of the first batch of the oldest open transaction, for which read_committed consumers
+// wait. If the state was loaded from a snapshot, it is that of the newest batch in the snapshot. ok is false if none is open.
+func (s *State) OpenSince() (timestampMS int64, ok bool) {
 	if len(s.open) == 0 {
-		return OpenTransaction{}, false
+		return 0, false
 	}
-	return OpenTransaction{ProducerID: s.open[0].producerID, FirstOffset: s.open[0].firstOffset, Timestamp: s.open[0].timestamp}, true
+	return s.open[0].timestamp, true
 }
 
 // WithOpenTransaction returns copies of the producers that have an open transaction.

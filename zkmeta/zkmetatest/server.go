@@ -23,8 +23,6 @@ type Server struct {
 	// Chroot is a path that only this test uses. It is "" for an embedded server, which no
 	// other test uses.
 	Chroot string
-	// MinTimeout is the shortest session timeout that the server grants.
-	MinTimeout time.Duration
 }
 
 var chroots atomic.Int64
@@ -40,8 +38,7 @@ func Start(t testing.TB) *Server {
 				var d net.Dialer
 				return d.DialContext(ctx, "tcp", addr)
 			},
-			Chroot:     fmt.Sprintf("/test-%d-%d-%d", time.Now().UnixMilli(), os.Getpid(), chroots.Add(1)),
-			MinTimeout: time.Second,
+			Chroot: fmt.Sprintf("/test-%d-%d-%d", time.Now().UnixMilli(), os.Getpid(), chroots.Add(1)),
 		}
 	}
 	return Embedded(t)
@@ -81,7 +78,6 @@ func Embedded(t testing.TB) *Server {
 		store.Close()
 	})
 	return &Server{
-		Dial:       func(ctx context.Context, _ string) (net.Conn, error) { return l.Dial(ctx) },
-		MinTimeout: time.Second,
+		Dial: func(ctx context.Context, _ string) (net.Conn, error) { return l.Dial(ctx) },
 	}
 }

@@ -209,8 +209,6 @@ func (c Cell) Ratios(subject, to, value string) []float64 {
 	return all
 }
 
-func (c Cell) Ratio(subject, to, value string) float64 { return Median(c.Ratios(subject, to, value)) }
-
 // Subjects returns the subjects of a cell in alphabetical order.
 func (c Cell) Subjects() []string {
 	all := Round{}

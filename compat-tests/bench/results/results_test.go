@@ -20,9 +20,6 @@ func TestRatios(t *testing.T) {
 	if got := c.Ratios(results.Ours, results.Kafka, results.CPUPerGB); !near(got, []float64{0.3, 0.5, 2.5}) {
 		t.Errorf("ratios %v, want [0.3 0.5 2.5]", got)
 	}
-	if got := c.Ratio(results.Ours, results.Kafka, results.CPUPerGB); got != 0.5 {
-		t.Errorf("ratio %v, want 0.5", got)
-	}
 	c.Rounds[1] = results.Round{results.Ours: {results.CPUPerGB: 4}}
 	if got := c.Ratios(results.Ours, results.Kafka, results.CPUPerGB); !near(got, []float64{0.3, 2.5}) {
 		t.Errorf("ratios without Kafka's second round %v, want [0.3 2.5]", got)

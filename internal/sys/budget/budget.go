@@ -35,6 +35,3 @@ func (c *Counter) Used() int64 { return c.used.Load() }
 
 // Left returns by how much the usage may grow. It is negative above the limit.
 func (c *Counter) Left() int64 { return c.Limit - c.used.Load() }
-
-// Exceeded reports whether the usage is above the limit.
-func (c *Counter) Exceeded() bool { return c.used.Load() > c.Limit }

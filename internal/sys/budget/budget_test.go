@@ -11,24 +11,24 @@ import (
 
 func TestCounter(t *testing.T) {
 	c := Counter{Limit: 10}
-	check := func(used, left int64, exceeded bool) {
+	check := func(used, left int64) {
 		t.Helper()
-		if c.Used() != used || c.Left() != left || c.Exceeded() != exceeded {
-			t.Fatalf("used %d, left %d, exceeded %v; want %d, %d, %v", c.Used(), c.Left(), c.Exceeded(), used, left, exceeded)
+		if c.Used() != used || c.Left() != left {
+			t.Fatalf("used %d, left %d; want %d, %d", c.Used(), c.Left(), used, left)
 		}
 	}
 	if !c.TryAdd(4) || c.TryAdd(7) {
 		t.Fatal("4 must fit, and 7 more must not")
 	}
-	check(4, 6, false)
+	check(4, 6)
 	if !c.TryAdd(6) {
 		t.Fatal("the usage may reach the limit")
 	}
-	check(10, 0, false)
+	check(10, 0)
 	c.Add(1)
-	check(11, -1, true)
+	check(11, -1)
 	c.Add(-11)
-	check(0, 10, false)
+	check(0, 10)
 }
 
 func TestConcurrentCallsStayWithinTheLimit(t *testing.T) {

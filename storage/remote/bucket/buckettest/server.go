@@ -94,14 +94,6 @@ func (s *Server) Store() remoteconfig.Store {
 	}}
 }
 
-// Environ returns the variables with which a process finds the server.
-func (s *Server) Environ() []string {
-	return []string{
-		"AWS_ENDPOINT_URL_S3=" + s.Endpoint(), "AWS_REGION=" + Region, "AWS_EC2_METADATA_DISABLED=true",
-		"AWS_ACCESS_KEY_ID=" + AccessKeyID, "AWS_SECRET_ACCESS_KEY=" + SecretAccessKey,
-	}
-}
-
 // Requests returns how many requests have arrived.
 func (s *Server) Requests() int64 { return s.requests.Load() }
 
