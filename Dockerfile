@@ -1,4 +1,5 @@
-# Builds the container image on a machine without Debian: docker build --tag gracchus:0.1.0 .
+# Builds the container image on a machine without Debian: docker build --pull --tag gracchus:0.1.0 .
+# The tag of Go's image follows its newest patch. Without --pull, Docker takes the one that it has.
 FROM golang:1.26-bookworm AS build
 WORKDIR /src
 COPY . .

@@ -20,6 +20,9 @@ jobs:
   test:
     uses: ./.github/workflows/test.yml
 
+  vulnerabilities:
+    uses: ./.github/workflows/vulnerabilities.yml
+
   build:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
@@ -40,7 +43,7 @@ jobs:
 
   # The jobs that may write run no code of the repository or its dependencies.
   publish:
-    needs: [test, build]
+    needs: [test, vulnerabilities, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:

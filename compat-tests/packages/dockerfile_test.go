@@ -37,6 +37,7 @@ func TestPodmanDockerfile(t *testing.T) {
 	"$1" "$(awk '$1 == "FROM" { print $2; exit }' Dockerfile)"
 go mod download
 docker() {
+	set -- "${@/#--pull/--pull=never}"
 	podman "$1" --pull=never --network host --layers=false --volume "$(go env GOROOT):/usr/local/go:ro" \
 		--volume "$(go env GOMODCACHE):/root/go/pkg/mod" --volume "$(go env GOCACHE):/root/.cache/go-build" \
 		--volume /etc/apt/apt.conf.d:/etc/apt/apt.conf.d:ro "${@:2}"

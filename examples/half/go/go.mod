@@ -3,12 +3,12 @@ module github.com/gracchus-mq/gracchus/examples/half/go
 go 1.26.0
 
 require (
-	github.com/mattn/go-sqlite3 v1.14.55
-	github.com/twmb/franz-go v1.22.2
+	github.com/mattn/go-sqlite3 v1.14.58
+	github.com/twmb/franz-go v1.22.6
 )
 
 require (
-	github.com/klauspost/compress v1.20.3 // indirect
-	github.com/pierrec/lz4/v4 v4.1.33 // indirect
-	github.com/twmb/franz-go/pkg/kmsg v1.15.0 // indirect
+	github.com/klauspost/compress v1.21.1 // indirect
+	github.com/pierrec/lz4/v4 v4.2.1 // indirect
+	github.com/twmb/franz-go/pkg/kmsg v1.15.3 // indirect
 )
