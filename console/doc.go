@@ -35,6 +35,9 @@
 //     confirmed it, and plan.done is the page that follows. The action stops if dialog.state changes between two steps.
 //     dialog.subject and plan.details go into the log. [offered] drops the links to actions that the visitor may not use.
 //
+// Each template has the directive go:noinline. templ turns it into a small function around a large closure. The compiler would
+// inline that function, and compile the closure again for each caller.
+//
 // The packages group, share, relay and mirror define the words of streams groups, queues, relay topics and mirrors.
 package console
 
