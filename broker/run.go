@@ -17,10 +17,11 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// RunOptions has the optional callbacks of Run.
+// RunOptions has the optional callbacks of Run. They do not get the Broker, because a package that uses this type compiles the
+// generic code of all its parts again.
 type RunOptions struct {
-	Starting func(*Broker) // called before the start; Progress may be called from then on
-	Ready    func(*Broker) // called when the broker serves clients; Info may be called from then on
+	Starting func(progress func() string) // called before the start, with [Broker.Progress]
+	Ready    func(Info)                   // called when the broker serves clients
 	// RefusedSecrets returns the changed Kubernetes Secrets that the broker's pod could not apply. The broker calls it when it is
 	// asked for its problems, and reports each Secret as one.
 	RefusedSecrets func() []diagnose.RefusedSecret
@@ -50,7 +51,7 @@ func Run(ctx context.Context, settings *config.Settings, report config.Report, l
 	b.parts.refusedSecrets = options.RefusedSecrets
 	b.parts.crash = func(user string) { crashProcess(b.parts.logger, user) }
 	if options.Starting != nil {
-		options.Starting(b)
+		options.Starting(b.Progress)
 	}
 	if err := b.Start(ctx); err != nil {
 		cancelled := ctx.Err() != nil && (errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx)))
@@ -67,7 +68,7 @@ func Run(ctx context.Context, settings *config.Settings, report config.Report, l
 	b.announceReady(announcing, report, logger)
 	endStartupTuning() // the garbage collector now gets its settings for a running broker
 	if options.Ready != nil {
-		options.Ready(b)
+		options.Ready(b.Info())
 	}
 	return b.serveAndStop(ctx, logger)
 }

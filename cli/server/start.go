@@ -111,7 +111,7 @@ func startBroker(
 
 // startWithLog runs a broker that prints only its log. The summary is one line of it.
 func startWithLog(ctx context.Context, logger *slog.Logger, settings *config.Settings, report config.Report, options broker.RunOptions) error {
-	options.Ready = func(b *broker.Broker) { newSummary(b.Info(), settings.Broker(), program(os.Args[0])).log(logger) }
+	options.Ready = func(info broker.Info) { newSummary(info, settings.Broker(), program(os.Args[0])).log(logger) }
 	return broker.Run(ctx, settings, report, logger, options)
 }
 
@@ -125,11 +125,11 @@ func startOnScreen(
 	var showingProgress sync.WaitGroup
 	defer showingProgress.Wait()
 	defer endProgress()
-	options.Starting = func(b *broker.Broker) { showingProgress.Go(func() { s.Follow(starting, b.Progress) }) }
-	options.Ready = func(b *broker.Broker) {
+	options.Starting = func(progress func() string) { showingProgress.Go(func() { s.Follow(starting, progress) }) }
+	options.Ready = func(info broker.Info) {
 		endProgress()
 		showingProgress.Wait()
-		s.Print(newSummary(b.Info(), settings.Broker(), program(os.Args[0])).text())
+		s.Print(newSummary(info, settings.Broker(), program(os.Args[0])).text())
 		s.ShowLog(laterLevel)
 	}
 	return broker.Run(ctx, settings, report, slog.New(s.Handler()), options)
