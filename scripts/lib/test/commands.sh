@@ -30,7 +30,7 @@ get_tools() {
     tools+=(kafka-4.3 kafka-4.4 kafka-tests streams-4.3 tiered-plugin seaweedfs python half-java half-python sqlite openssl
       curl ip kerberos prometheus chromium helm kubernetes-api debian systemd previous-release previous-chart)
   fi
-  go -C compat-tests mod download && go build -o "$GRACCHUS_BINARY" . || status=1
+  go -C compat-tests mod download || status=1
   for what in "${tools[@]}"; do
     "$scripts/fetch" "$what" >/dev/null 2>"$results/said" && continue
     if [ $? -eq "$unavailable" ]; then

@@ -102,6 +102,14 @@ go_test() {
   return "$status"
 }
 
+# no_inlining_in PATTERN... prints the additions to GOFLAGS that turn inlining off in these packages.
+no_inlining_in() {
+  local pattern
+  for pattern; do
+    printf " '-gcflags=%s=%s -l'" "$pattern" "$compiler_flags"
+  done
+}
+
 # race_level prints the GOAMD64 for the race detector. Go has a faster detector for processors of level v3.
 race_level() {
   case $(ld.so --help 2>/dev/null) in
