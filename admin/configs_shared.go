@@ -32,6 +32,9 @@ func (s sharedValues) of(l configList) ConfigValues {
 	encoded := resp.AppendTo(nil)
 	resp.Version = resp.MaxVersion()
 	encoded = resp.AppendTo(encoded)
+	if encoded == nil { // a value is too long for kmsg
+		return l.byName()
+	}
 	key := sha256.Sum256(encoded)
 	if s[key] == nil {
 		s[key] = l.byName()

@@ -16,7 +16,8 @@ import (
 // This file moves the byte when it encodes and decodes. Otherwise epoch 1 would be read as 256.
 const stopReplicaKRaft = 4
 
-// EncodeRequest appends a whole request to dst: size, header, body.
+// EncodeRequest appends a whole request to dst: size, header, body. Like kmsg, it returns nil if a string is too long
+// for the protocol (ErrLongString).
 func EncodeRequest(dst []byte, correlationID int32, clientID string, req kmsg.Request) []byte {
 	start := len(dst)
 	key := APIKey(req.Key())
@@ -32,6 +33,9 @@ func EncodeRequest(dst []byte, correlationID int32, clientID string, req kmsg.Re
 	dst = wire.AppendNoTags(dst, req.IsFlexible())
 	body := len(dst)
 	dst = req.AppendTo(dst)
+	if dst == nil {
+		return nil
+	}
 	if key == StopReplica && version == stopReplicaKRaft {
 		// kmsg has written: id (4 bytes), epoch (4), flag (1). Reorder that to: id, flag, epoch.
 		epoch := [4]byte(dst[body+4:])

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // Size describes a cluster. Each partition has three replicas, and ends at offset 100. Groups and topics are numbered. The
@@ -128,8 +130,11 @@ func (c *Cluster) serve(broker int, in io.Reader, out io.Writer) error {
 		c.Amend(resp)
 	}
 	resp.SetVersion(req.GetVersion())
-	reply = resp.AppendTo(reply)
+	reply, err := protocol.AppendResponse(reply, resp)
+	if err != nil {
+		return err
+	}
 	binary.BigEndian.PutUint32(reply, uint32(len(reply)-4))
-	_, err := out.Write(reply)
+	_, err = out.Write(reply)
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
@@ -69,15 +70,18 @@ func message(err error) *string {
 	if !errors.As(err, &known) {
 		return nil
 	}
-	text, cut := strings.CutSuffix(err.Error(), known.Error())
+	details, cut := strings.CutSuffix(err.Error(), known.Error())
 	if cut {
-		text = strings.TrimSuffix(text, ": ")
+		details = strings.TrimSuffix(details, ": ")
 	}
-	if text == "" {
+	if details == "" {
 		return nil
 	}
-	return &text
+	return new(text.Truncate(details, maxMessageBytes))
 }
+
+// maxMessageBytes keeps a message within the protocol's limit for a string. It may quote a client's name that has all of that size.
+const maxMessageBytes = 32_000
 
 // errorAsInKafka wraps err in an error that has Kafka's default message for the code. For a few codes, that message differs from
 // the description in package kerr.

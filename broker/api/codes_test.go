@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"strings"
 	"testing"
 
@@ -52,5 +53,15 @@ func TestOffsetNotAvailableBeforeVersion5(t *testing.T) {
 		if got := h.listOffsetsCode(version, fmt.Errorf("t-0: %w", kerr.OffsetNotAvailable)); got != want {
 			t.Errorf("v%d: %d, want %d", version, got, want)
 		}
+	}
+}
+
+func TestMessageWithTheLongestNameFitsAString(t *testing.T) {
+	got := *message(invalidRequest("The name %s is not valid.", strings.Repeat("n", math.MaxInt16)))
+	if len(got) > math.MaxInt16 {
+		t.Errorf("the message has %d bytes", len(got))
+	}
+	if !strings.HasPrefix(got, "The name nnn") {
+		t.Errorf("the message begins with %.20q", got)
 	}
 }

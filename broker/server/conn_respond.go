@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // This file sends the response after a handler has returned. Request.outcome says what the handler has done. c.admission has the
@@ -35,7 +37,11 @@ func (c *conn) respond(r *Request, queueEmpty bool) error {
 		response = r.encoded
 		c.throttle(&r.usage, response)
 	case outcomeUnencoded:
-		response = c.encode(r)
+		var err error
+		response, err = c.encode(r)
+		if err != nil {
+			return err
+		}
 	default:
 		return errUndecided
 	}
@@ -78,21 +84,26 @@ func (c *conn) writeDirectly(r *Request, response *Response) (err error) {
 
 // encode encodes the response that the handler has passed to Respond, and applies the quotas. If the client is throttled,
 // the response is encoded again with the throttle time.
-func (c *conn) encode(r *Request) *Response {
+func (c *conn) encode(r *Request) (*Response, error) {
 	p := r.NewResponse()
 	p.Grow(int(r.expected))
 	start := len(p.Buf)
 	r.response.SetVersion(r.version)
-	p.Buf = r.response.AppendTo(p.Buf)
+	var err error
+	p.Buf, err = protocol.AppendResponse(p.Buf, r.response)
+	if err != nil {
+		p.recycle()
+		return nil, err
+	}
 	p.ErrorCode = errorCodeOf(r.response)
 	p.Interceptor = r.interceptor
 	if d := c.throttle(&r.usage, p); d > 0 {
 		if t, ok := r.response.(kmsg.SetThrottleResponse); ok {
 			t.SetThrottle(throttleMillis(d))
-			p.Buf = r.response.AppendTo(p.Buf[:start])
+			p.Buf, _ = protocol.AppendResponse(p.Buf[:start], r.response) // its strings have fitted above
 		}
 	}
-	return p
+	return p, nil
 }
 
 func throttleMillis(d time.Duration) int32 { return int32(min(d.Milliseconds(), math.MaxInt32)) }

@@ -127,7 +127,11 @@ func (x *saslExchange) respond(step authStep) error {
 	defer p.recycle()
 	if step.response != nil {
 		p.Buf = protocol.AppendResponseHeader(p.Buf, step.request.Key, step.request.Version, step.request.CorrelationID)
-		p.Buf = step.response.AppendTo(p.Buf)
+		var err error
+		p.Buf, err = protocol.AppendResponse(p.Buf, step.response)
+		if err != nil {
+			return err
+		}
 	} else { // a bare SASL token has no header
 		p.Buf = append(p.Buf, step.token...)
 	}

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -192,6 +194,20 @@ func TestPanicClosesOnlyItsConnection(t *testing.T) {
 	write(t, other, frame(protocol.Metadata, 1, 2, "still here"))
 	expect(t, other, 2, "still here")
 	h.expectOneLine("no such luck", "api=Fetch", "stack=")
+}
+
+func TestLongStringClosesOnlyItsConnection(t *testing.T) {
+	respond := func(_ context.Context, r *Request) error {
+		r.Respond(&kmsg.FindCoordinatorResponse{Host: strings.Repeat("h", 1<<15)})
+		return nil
+	}
+	h := start(t, "tcp", Config{}, Listener{}, echoRoute(), Route{Key: protocol.FindCoordinator, Max: 2, Handle: respond})
+	c, other := h.dial(), h.dial()
+	write(t, c, frame(protocol.FindCoordinator, 2, 1, ""))
+	expectClosed(t, c)
+	write(t, other, frame(protocol.Metadata, 1, 2, "still here"))
+	expect(t, other, 2, "still here")
+	h.expectOneLine(protocol.ErrLongString.Error(), "api=FindCoordinator")
 }
 
 func TestHandlerError(t *testing.T) {

@@ -95,8 +95,12 @@ func (c *conn) writeFrame(f inFlightCall, clientID string) error {
 	if encoded, ok := f.req.(*Encoded); ok {
 		return encoded.writeTo(longWrite{c, f.id}, f.id, clientID)
 	}
+	frame := protocol.EncodeRequest(nil, f.id, clientID, f.req)
+	if frame == nil {
+		return protocol.ErrLongString
+	}
 	c.nc.SetWriteDeadline(f.deadline)
-	_, err := c.nc.Write(protocol.EncodeRequest(nil, f.id, clientID, f.req))
+	_, err := c.nc.Write(frame)
 	return err
 }
 

@@ -6,6 +6,7 @@
 // only to a request that names it, so tools that copy all settings do not see it. Any broker, also Kafka, leaves out the names that
 // it does not know. A report that is large or expensive needs a request that asks for nothing else, so that one request cannot
 // multiply the work. That request must have version 4 or later, because earlier versions limit a value to 32 KiB.
+// protocol.AppendResponse writes the longer values.
 //
 // A command is a report that changes state: the broker acts, and the value is the outcome.
 //

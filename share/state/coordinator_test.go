@@ -291,9 +291,11 @@ func TestInvalidRequests(t *testing.T) {
 		}
 		l.is("start offset", <-beginWrite(c, keyOf(0), -2), kerr.InvalidRequest)
 		l.is("many batches", <-beginWrite(c, keyOf(0), 0, make([]Batch, maxUpdateBatches+1)...), kerr.InvalidRequest)
-		for _, key := range []Key{keyOf(-1), {TopicID: topicT}, {Group: strings.Repeat("g", 1<<15), TopicID: topicT}} {
+		for _, key := range []Key{keyOf(-1), {TopicID: topicT}} {
 			l.is("key", wait(func(done func(error)) { c.Initialize(key, 1, NoOffset, done) }), kerr.InvalidRequest)
 		}
+		long := Key{Group: strings.Repeat("g", 1<<15), TopicID: topicT} // no request has room for it, so the coordinator's own broker asks
+		l.is("long key", wait(func(done func(error)) { l.clients[0].Initialize(long, 1, NoOffset, done) }), kerr.InvalidRequest)
 		l.expect(c, keyOf(0), "-1:")
 	})
 }
