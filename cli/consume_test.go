@@ -252,6 +252,18 @@ func TestNewGroupWaitsAtTheEnd(t *testing.T) {
 	})
 }
 
+func TestMemberCommitsWhileItRuns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		useBroker(t)
+		expect(t, "", "a\n", "produce", "orders")
+		lines := startConsumer(t, "orders", "--group", "g", "--from-beginning")
+		wantLine(t, lines, "a")
+		poll.Every(time.Second).Until(t, "the member has committed", func() bool {
+			return strings.Contains(run(t, "", "group", "describe", "g", "--json").out, `"offset": 1,`)
+		})
+	})
+}
+
 func TestCommittedOffsetAfterTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		useBroker(t)

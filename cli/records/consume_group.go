@@ -21,8 +21,8 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 )
 
-// consumeGroup runs "gracchus consume --group". It commits only what was printed. The client library kgo only keeps the membership and
-// commits offsets. Its callbacks tell the type member, which fetches and prints, which partitions to read.
+// consumeGroup runs "gracchus consume --group". It commits only what was printed. The client library kgo only keeps the membership.
+// Its callbacks tell the type member, which fetches and prints, which partitions to read.
 func consumeGroup(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f consumeFlags, topics []string, p *printer) error {
 	if err := checkTopics(cmd, c, topics); err != nil {
 		return err
@@ -40,14 +40,21 @@ func consumeGroup(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f c
 		}
 		opts = append(opts, kgo.ServerSideBalancer())
 	}
-	m := &member{flags: f, timeout: c.Timeout, printer: p, next: map[topicPartition]int64{}, cancelRead: func() {}}
+	m := &member{
+		flags:      f,
+		timeout:    c.Timeout,
+		printer:    p,
+		printed:    newPrintedOffsets(),
+		next:       map[topicPartition]int64{},
+		cancelRead: func() {},
+	}
 	clientCtx, cancelClient := admin.Linger(ctx) // outlives ctx for a moment, so that the member can commit and leave
 	defer cancelClient()
 	opts = append(opts,
 		kgo.WithContext(clientCtx),
 		kgo.ConsumerGroup(f.group),
 		kgo.ConsumeTopics(topics...),
-		kgo.AutoCommitMarks(),
+		kgo.DisableAutoCommit(),
 		kgo.MetadataMinAge(time.Second), // by default, kgo waits longer before it refreshes metadata
 		kgo.OnPartitionsAssigned(m.assigned),
 		kgo.AdjustFetchOffsetsFn(m.offsetsFetched),
@@ -62,7 +69,7 @@ func consumeGroup(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f c
 		leaveCtx, cancel := context.WithTimeout(clientCtx, c.Timeout)
 		defer cancel()
 		context.AfterFunc(leaveCtx, cancelClient) // stop kgo after the timeout, or it would try for minutes to commit and to leave
-		if err := cl.CommitMarkedOffsets(leaveCtx); err != nil {
+		if err := m.printed.commit(leaveCtx, cl.Client); err != nil {
 			fmt.Fprintln(cmd.ErrOrStderr(), "warning: the offsets of the last records are not committed:", output.Printable(err.Error()))
 		}
 		cl.Close()
@@ -73,10 +80,11 @@ func consumeGroup(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f c
 		"Ctrl-C ends this.")
 
 	runCtx, cancelRun := context.WithCancelCause(ctx)
-	var polling sync.WaitGroup
-	defer polling.Wait()
+	var background sync.WaitGroup
+	defer background.Wait()
 	defer cancelRun(nil)
-	polling.Go(func() { pollErrors(runCtx, cl, f.group, cancelRun) })
+	background.Go(func() { pollErrors(runCtx, cl, f.group, cancelRun) })
+	background.Go(func() { m.printed.commitRegularly(runCtx, cl.Client) })
 	err = m.run(runCtx)
 	if runCtx.Err() != nil {
 		if err := ctx.Err(); err != nil { // the command was interrupted

@@ -13,7 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// member reads the partitions that its group assigns to it. Package kgo handles the membership and the commits.
+// member reads the partitions that its group assigns to it. Package kgo handles the membership.
 // A records.Reader fetches, because only that bounds the memory of decompressed records.
 //
 // kgo calls the methods assigned, offsetsFetched, revoked and lost. Each of them interrupts the present read, and the method run
@@ -23,6 +23,7 @@ type member struct {
 	timeout time.Duration
 	printer *printer
 	reader  *records.Reader
+	printed *printedOffsets
 
 	// mu is held while records are printed and marked, so that a partition is not revoked in between.
 	mu             sync.Mutex
@@ -102,14 +103,16 @@ func (m *member) revoked(ctx context.Context, cl *kgo.Client, revoked map[string
 			}
 		}
 	})
-	_ = cl.CommitMarkedOffsets(ctx) // after a failure, the next member prints some records again
+	_ = m.printed.commit(ctx, cl) // after a failure, the next member prints some records again
+	m.printed.forget(revoked)
 }
 
-func (m *member) lost(context.Context, *kgo.Client, map[string][]int32) {
+func (m *member) lost(_ context.Context, _ *kgo.Client, lost map[string][]int32) {
 	m.change(func() {
 		m.joined = false
 		clear(m.next)
 	})
+	m.printed.forget(lost)
 }
 
 // run prints records until ctx ends, or until --exit or --max-messages say so. Each pass of its loop reads with a copy of the

@@ -161,7 +161,7 @@ func (m *member) print(readCtx context.Context, fetched []*kgo.Record) error {
 	}
 	if last != nil {
 		if !m.flags.skipCommits {
-			m.reader.Client.MarkCommitRecords(last)
+			m.printed.mark(last)
 		}
 		m.next[topicPartition{last.Topic, last.Partition}] = last.Offset + 1
 		m.lastActivityAt = time.Now()
