@@ -21,7 +21,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the tests of upgrades build earlier commits
+          fetch-depth: 0 # the tests of upgrades build the previous release
           persist-credentials: false
       - uses: ./.github/actions/prepare
       - run: .ci/run

@@ -1,4 +1,4 @@
-{{/* The Jobs of an upgrade. */}}
+{{/* The Jobs of an upgrade. The value jobs may be blank. */}}
 
 {{/* This gives a text if the chart is rendered without a cluster, as by Argo CD. With one, even an empty list has fields. */}}
 {{- define "gracchus.onlyRendered" -}}
@@ -72,7 +72,13 @@ spec:
               value: {{ range $i := until (min 3 $root.Values.brokers | int) }}{{ if $i }},{{ end }}{{ $name }}-{{ $i }}.{{ include "gracchus.brokerDomain" $root }}:9092{{ end }}
             - name: GRACCHUS_COMMAND_CONFIG
               value: /run/gracchus/client.properties
-          resources: {{- toYaml $values.resources | nindent 12 }}
+          resources:
+            {{- with $values.resources }}
+            {{- toYaml . | nindent 12 }}
+            {{- else }}
+            requests: {cpu: 10m, memory: 64Mi}
+            limits: {memory: 1Gi}
+            {{- end }}
           volumeMounts: {{- include "gracchus.volumeMounts" $root | nindent 12 }}
       {{- /* At an installation, the Secrets may come after prepare. */}}
       volumes: {{- include "gracchus.volumes" (dict "Values" $root.Values "optional" (eq .command "prepare")) | nindent 8 }}
