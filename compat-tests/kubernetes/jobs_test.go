@@ -99,3 +99,11 @@ func TestChartGivesJobsTheStartTimeout(t *testing.T) {
 		shows(t, text, want)
 	}
 }
+
+func TestChartLimitsJobsWithBlankValues(t *testing.T) {
+	t.Parallel()
+	all := objects(t, "jobs=null,declared=a")
+	if limit := all["Job/kafka-roll"].Spec.Template.Spec.Containers[0].Resources.Limits["memory"]; limit != "1Gi" {
+		t.Errorf("the Job has the memory limit %q", limit)
+	}
+}
