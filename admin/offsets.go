@@ -35,6 +35,13 @@ func ListLogs(ctx context.Context, client *kadm.Client, topics ...string) (l Log
 	return l
 }
 
+// Partitions returns the listed partitions in order, also those with an error, which kadm's Offsets would leave out.
+func (l Logs) Partitions() []kadm.Offset {
+	var all kadm.Offsets
+	l.Ends.Each(func(o kadm.ListedOffset) { all.AddOffset(o.Topic, o.Partition, o.Offset, o.LeaderEpoch) })
+	return all.Sorted()
+}
+
 // Start returns the start offset of a partition, or [diagnose.Unknown].
 func (l Logs) Start(topic string, partition int32) int64 { return offsetIn(l.Starts, topic, partition) }
 

@@ -58,7 +58,7 @@ func Plan(
 	}
 	allGaps := logs.Gaps(ctx, client)
 	plan = []Offset{}
-	for _, tp := range logs.Ends.Offsets().Sorted() {
+	for _, tp := range logs.Partitions() {
 		isWanted := len(wanted[tp.Topic]) == 0 || wanted.Lookup(tp.Topic, tp.Partition)
 		isTopicError := tp.Partition < 0 // kadm reports the error of a whole topic as partition −1
 		if !isWanted && !isTopicError {
