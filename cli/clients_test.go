@@ -98,7 +98,7 @@ func TestClients(t *testing.T) {
 		refused(t, exit.NotFound, "there is no topic order", "clients", "--topic", "order")
 
 		old := run(t, "", "clients", "-b", startOldBroker(t, c, kversion.V2_4_0()))
-		if old.code != exit.Failed || !strings.Contains(old.err, "the clients of broker 1 are missing: brokers of Kafka and of earlier") {
+		if old.code != exit.Failed || !strings.Contains(old.err, "the clients of broker 1 are missing: brokers of Kafka do not report this") {
 			t.Errorf("with a broker that has no report: exit code %d and %q", old.code, old.err)
 		}
 

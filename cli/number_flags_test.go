@@ -21,7 +21,7 @@ func TestEveryFlagWithANumber(t *testing.T) {
 		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 			var want map[string]string // "" means an error
 			switch kind := f.Value.Type(); kind {
-			case "bool", "string", "stringArray", "stringSlice", "format", "": // the last two are --log-format and --log-level
+			case "bool", "string", "stringArray", "stringSlice", "format", "*slog.Level": // the last two are --log-format and --log-level
 			case "int", "int16", "int32", "int64":
 				integers++
 				want = map[string]string{"00000000000000001500": "1500", "09": "9", "-010": "-10", "000": "0", "0_10": "10", "0x10": "16", "1_000": "1000",
