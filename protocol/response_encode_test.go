@@ -17,10 +17,11 @@ var tooLong = strings.Repeat("x", math.MaxInt16+1)
 func TestFlexibleConfigsAreEncodedAsByKmsg(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	for range 200 {
-		resp := kmsg.NewPtrDescribeConfigsResponse()
-		fill(r, reflect.ValueOf(resp).Elem())
-		resp.Version = 3
-		if err := resp.ReadFrom(resp.AppendTo(nil)); err != nil { // version 3 has all fields, but no tagged ones
+		// The way through version 3 drops the tagged fields, and keeps all others.
+		random := &kmsg.DescribeConfigsResponse{Version: 3}
+		fill(r, reflect.ValueOf(random).Elem())
+		resp := &kmsg.DescribeConfigsResponse{Version: 3}
+		if err := resp.ReadFrom(random.AppendTo(nil)); err != nil {
 			t.Fatal(err)
 		}
 		resp.Version = resp.MaxVersion()
