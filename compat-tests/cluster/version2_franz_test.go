@@ -20,7 +20,7 @@ type abortLogger struct{ aborted atomic.Bool }
 func (*abortLogger) Level() kgo.LogLevel { return kgo.LogLevelInfo }
 
 func (l *abortLogger) Log(_ kgo.LogLevel, message string, _ ...any) {
-	if strings.HasPrefix(message, "no produce succeeded in this transaction") {
+	if strings.HasPrefix(message, "nothing was confirmed as added to this transaction") {
 		l.aborted.Store(true)
 	}
 }
