@@ -89,10 +89,11 @@ func recordsInLog(t *testing.T, log string) (records []*kgo.Record) {
 			continue
 		}
 		require(t, "read a segment", err)
-		p, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{},
-			&kmsg.FetchResponseTopicPartition{RecordBatches: data}, decompressor, nil)
-		require(t, "decode "+segment, p.Err)
-		records = append(records, p.Records...)
+		batches, err := splitBatches(data)
+		require(t, "split "+segment, err)
+		decoded, err := logView{batches: batches}.records()
+		require(t, "decode "+segment, err)
+		records = append(records, decoded...)
 	}
 	return records
 }
