@@ -133,7 +133,7 @@ func (p program) check(words []string) error {
 			break
 		}
 		match := flagName.FindStringSubmatch(arg)
-		if match != nil && !regexp.MustCompile(`(?m)^ {2,6}(-\w, )?`+regexp.QuoteMeta(match[1])+`[ ,]`).MatchString(flags) {
+		if match != nil && !regexp.MustCompile(`(?m)^ {2,6}(-\w, )?`+regexp.QuoteMeta(match[1])+`[ ,\[]`).MatchString(flags) {
 			return fmt.Errorf("%q has no flag %s", strings.Join(append([]string{"gracchus"}, command...), " "), match[1])
 		}
 	}
