@@ -70,5 +70,7 @@ func (p *printedOffsets) forget(partitions map[string][]int32) {
 	defer p.committing.Unlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	maps.DeleteFunc(p.last, func(tp topicPartition, _ *kgo.Record) bool { return slices.Contains(partitions[tp.topic], tp.partition) })
+	maps.DeleteFunc(p.last, func(tp topicPartition, _ *kgo.Record) bool {
+		return slices.Contains(partitions[tp.topic], tp.partition)
+	})
 }

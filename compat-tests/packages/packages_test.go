@@ -41,7 +41,7 @@ func release(t *testing.T, version string, parts ...string) string {
 	dist := t.TempDir()
 	cmd.Env = append(os.Environ(), "PLATFORMS=linux-"+runtime.GOARCH, "DIST="+dist)
 	cmd.Env = append(cmd.Env, "GOTOOLCHAIN=local") // the test downloads no other Go
-	if !slices.Contains(parts, "images") { // they have no C library
+	if !slices.Contains(parts, "images") {         // they have no C library
 		cmd.Env = append(cmd.Env, "CGO_ENABLED="+cgo(t))
 	}
 	harness.Run(t, buildLimit, cmd)
