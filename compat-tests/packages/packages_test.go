@@ -40,8 +40,9 @@ func release(t *testing.T, version string, parts ...string) string {
 	cmd := exec.Command(filepath.Join(harness.Repository(), "scripts", "release"), append([]string{version}, parts...)...)
 	dist := t.TempDir()
 	cmd.Env = append(os.Environ(), "PLATFORMS=linux-"+runtime.GOARCH, "DIST="+dist)
-	cmd.Env = append(cmd.Env, "GOTOOLCHAIN=local") // the test downloads no other Go
-	if !slices.Contains(parts, "images") {         // they have no C library
+	// The test downloads no other Go.
+	cmd.Env = append(cmd.Env, "GOTOOLCHAIN=local")
+	if !slices.Contains(parts, "images") { // they have no C library
 		cmd.Env = append(cmd.Env, "CGO_ENABLED="+cgo(t))
 	}
 	harness.Run(t, buildLimit, cmd)
