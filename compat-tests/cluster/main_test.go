@@ -128,16 +128,17 @@ func produce(t *testing.T, c *kgo.Client, topic string, partitions int32, n int)
 	}
 }
 
-// ends returns the latest offsets of a topic's partitions. It waits for a new leader whose high watermark is behind.
+// ends returns the latest offsets of a topic's partitions. It waits while a leader changes. That also happens long after a fault, when the
+// controller gives a partition back to its preferred replica.
 func ends(t *testing.T, c *kgo.Client, topic string) map[int32]int64 {
 	t.Helper()
 	var listed kadm.ListedOffsets
 	var err error
-	upTo(30*time.Second).Until(t, "the high watermarks of "+topic+" have caught up", func() bool {
+	upTo(30*time.Second).Until(t, "the leaders of "+topic+" tell their end offsets", func() bool {
 		if listed, err = kadm.NewClient(c).ListEndOffsets(within(t, 30*time.Second), topic); err == nil {
 			err = listed.Error()
 		}
-		return !errors.Is(err, kerr.OffsetNotAvailable)
+		return !kerr.IsRetriable(err)
 	})
 	if err != nil {
 		t.Fatalf("end offsets of %s: %v", topic, err)
