@@ -41,8 +41,7 @@ type savedDoubts struct {
 
 const doubtsFileVersion = 1
 
-// storedFormat is the format that the file names, also in later formats. The previous release takes a file without it for one of the
-// formats 10 to 13, and then changes the notes of mirrors. See docs/design/stored-formats.md.
+// storedFormat is the value of the field Format. It stays 14 in later formats, because History asks only whether the field is there.
 const storedFormat = 14
 
 var errDoubtsFile = errors.New("the file of doubts is invalid")

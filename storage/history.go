@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+
+	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
 // History says which stored formats the log directories of a broker have had. It lasts until this broker loads the logs.
@@ -13,7 +15,8 @@ type History int
 const (
 	NeverLoaded    History = iota // the directories are new
 	BeforeFormat10                // they have no file of doubts: only Kafka has loaded them, or the formats 1 to 9
-	SinceFormat10
+	Formats10To13                 // that file names no format
+	SinceFormat14
 )
 
 // History returns the latest history of any online directory.
@@ -33,7 +36,7 @@ func (d *directory) history() (History, error) {
 	// Nearly every start finds this file, and so need not list all logs.
 	_, err := d.fs.Stat(d.join(doubtsFileName))
 	if err == nil {
-		return SinceFormat10, nil
+		return d.historyOfDoubts(), nil
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		return NeverLoaded, err
@@ -50,4 +53,16 @@ func (d *directory) history() (History, error) {
 		}
 	}
 	return NeverLoaded, nil
+}
+
+// historyOfDoubts takes a file that it cannot read for a current one, which changes nothing. The load of the logs reports it.
+func (d *directory) historyOfDoubts() History {
+	data, err := vfs.ReadFile(d.fs, d.join(doubtsFileName), maxCheckpointBytes)
+	if err != nil {
+		return SinceFormat14
+	}
+	if saved, err := parseDoubts(data); err != nil || saved.Format > 0 {
+		return SinceFormat14
+	}
+	return Formats10To13
 }

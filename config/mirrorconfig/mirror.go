@@ -117,7 +117,7 @@ type Mirror struct {
 
 	ACLsPaused bool // a switch has stopped the copying of ACLs; see ACLsNote
 	// MinRetention has the notes that a migration has made of RetentionSettings. A copy gets such a value if the source's is lower.
-	// Like the source's, it applies only after the switch.
+	// Like the source's, it applies only after the switch, unless the mirror has its own retention.
 	MinRetention map[string]int64
 }
 

@@ -224,6 +224,34 @@ func TestMigrationLeavesAnOwnRetention(t *testing.T) {
 	}
 }
 
+// The first broker has missed the formats 10 to 12. The second one has a record that the source has deleted.
+func TestOutdatedBrokerTakesNoOwnRetention(t *testing.T) {
+	for name, start := range map[string]func(c storedMirror){
+		"it starts first": func(c storedMirror) {
+			c.first.start()
+			rounds()
+			c.second.start()
+		},
+		"both start at once": storedMirror.startAtOnce,
+	} {
+		t.Run(name, func(t *testing.T) {
+			withStoredMirror(t, "-1", func(c storedMirror) {
+				c.first.stopAsFormat9()
+				c.source.must(c.source.trim(1))
+				rounds()
+				c.second.stopAsFormat12()
+				c.first.unmarkRules(c.zk)
+				start(c)
+				time.Sleep(time.Minute)
+				c.second.expectRecords(0, 2)
+				if !c.first.mirror().OwnRetention() {
+					t.Error("the mirror has lost its own retention")
+				}
+			})
+		})
+	}
+}
+
 func TestLateBrokerMigratesNothing(t *testing.T) {
 	withStoredMirror(t, "-1", func(c storedMirror) {
 		c.source.must(c.source.trim(1))
