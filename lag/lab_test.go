@@ -24,8 +24,9 @@ import (
 // lab is a coordinator of all groups, and the leaders of their topics. It runs in a bubble.
 type lab struct {
 	*Reporter
-	t   *testing.T
-	log *coordinatortest.Log
+	t      *testing.T
+	log    *coordinatortest.Log
+	groups *group.Coordinator
 
 	mu          sync.Mutex
 	ends        map[string]int64        // of all partitions of a topic
@@ -52,6 +53,7 @@ func newLab(t *testing.T) *lab {
 		groups.Stop()
 		time.Sleep(time.Minute) // for the requests that nobody waits for
 	})
+	l.groups = groups
 	l.Reporter = &Reporter{Groups: groups, View: cluster.NewView(), Peers: l}
 	l.coordinate(1, true)
 	return l
@@ -59,7 +61,7 @@ func newLab(t *testing.T) *lab {
 
 func (l *lab) coordinate(epoch int32, leads bool) {
 	l.log.Lead(0, epoch)
-	l.Groups.RoleChanged(coordinator.RoleChange{Partition: protocol.TopicPartition{Topic: protocol.ConsumerOffsetsTopic}, Epoch: epoch, Leader: leads})
+	l.groups.RoleChanged(coordinator.RoleChange{Partition: protocol.TopicPartition{Topic: protocol.ConsumerOffsetsTopic}, Epoch: epoch, Leader: leads})
 	synctest.Wait()
 }
 
@@ -91,7 +93,7 @@ func (l *lab) commit(id, topic string, partitions int32, offset int64) {
 		c.Offsets = append(c.Offsets, group.CommitOffset{Topic: topic, Partition: n, Offset: offset, CommitMS: group.NoTime, ExpireMS: group.NoExpiry})
 	}
 	done := make(chan struct{})
-	l.Groups.CommitOffsets(c, func() { close(done) })
+	l.groups.CommitOffsets(c, func() { close(done) })
 	<-done
 	if err := c.Offsets[0].Err; err != nil {
 		l.t.Fatal(err)

@@ -5,6 +5,8 @@
 package lag
 
 import (
+	"iter"
+
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/group"
@@ -32,10 +34,19 @@ func (l *Lag) setEnd(end int64, gaps record.Gaps) {
 	l.Lag = gaps.Between(l.Committed, end)
 }
 
+// Groups is what this package reads of a *group.Coordinator.
+type Groups interface {
+	AllOffsets() iter.Seq2[string, group.CommittedOffset]
+	ChangedOffsets(changed func(id string, offsets []group.CommittedOffset))
+	FetchOffsets(dst []group.CommittedOffset, id string, partitions []protocol.TopicPartition) ([]group.CommittedOffset, error)
+	ShareGroups() []group.ShareOverview
+	TakeProgress() []group.Progress
+}
+
 // Reporter reports the lag of the groups that this broker coordinates. The reports of all
 // brokers together contain all groups.
 type Reporter struct {
-	Groups *group.Coordinator
+	Groups Groups
 	View   *cluster.View
 	Peers  peer.Sender
 	// Replicas gives the offsets of the partitions that this broker leads, which saves a request. It may be nil.

@@ -47,12 +47,12 @@ func (c *randomChanges) commit() {
 }
 
 func (c *randomChanges) deleteGroup() {
-	_ = c.lab.Groups.DeleteGroup(c.group()) // it may not exist
+	_ = c.lab.groups.DeleteGroup(c.group()) // it may not exist
 }
 
 func (c *randomChanges) deletePartition() {
 	deleted := protocol.TopicPartition{Topic: c.topic(), Partition: c.rnd.Int32N(changedPartitions)}
-	c.lab.Groups.MetadataChanged(coordinator.MetadataChange{Deleted: []protocol.TopicPartition{deleted}})
+	c.lab.groups.MetadataChanged(coordinator.MetadataChange{Deleted: []protocol.TopicPartition{deleted}})
 }
 
 func (c *randomChanges) reloadCoordinator() {

@@ -10,14 +10,12 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/acls"
-	"github.com/gracchus-mq/gracchus/cluster/controller"
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
-	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
@@ -25,7 +23,6 @@ import (
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/quota"
-	"github.com/gracchus-mq/gracchus/share/state"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -44,15 +41,15 @@ type Config struct {
 	ZooKeeper  *zkmeta.Client
 	View       *cluster.View
 	Peers      peer.Sender
-	Controller *controller.Controller
+	Controller Controller
 	Topics     *topics.Manager
 	Replicas   *replica.Replicas
-	Groups     *group.Coordinator
-	ShareState *state.Coordinator
+	Groups     Groups
+	ShareState ShareState
 	Logger     *slog.Logger
 
 	ACLs         *acls.Store // nil without an authorizer
-	Queues       *group.Shares
+	Queues       Queues
 	GroupConfigs *dynconfig.GroupConfigs
 	// CreateInternalTopic creates the topic of a coordinator, unless it exists.
 	CreateInternalTopic func(ctx context.Context, topic string) error

@@ -17,12 +17,18 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
+// Groups is what the reports read of a *group.Coordinator.
+type Groups interface {
+	List() ([]group.ListedGroup, error)
+	TopicsRead(id string) ([]string, error)
+}
+
 // Reporter writes reports from what the broker has in memory. It never waits for ZooKeeper or another broker.
 // It is safe for concurrent use.
 type Reporter struct {
 	Local  func() diagnose.Local // returns the facts about this broker, such as the state of its disks
 	Waits  func() Waits          // returns the partitions whose election waits for replicas
-	Groups *group.Coordinator
+	Groups Groups
 	// GroupLosses returns the records that consumer groups have lost to retention.
 	GroupLosses func() []lag.GroupLoss
 	History     atomic.Pointer[history.History] // the past rates and lags for plots; nil if the broker keeps none
