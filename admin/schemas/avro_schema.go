@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -30,7 +32,7 @@ func newAvro(s *sources) (codec, error) {
 			return nil, err
 		}
 	}
-	for name := range w.numbers {
+	for _, name := range slices.Sorted(maps.Keys(w.numbers)) {
 		if w.defined[name] == nil {
 			return nil, fmt.Errorf("neither it nor its references define the type %q", strings.TrimPrefix(name, "."))
 		}

@@ -2,7 +2,6 @@ package schemas
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
@@ -132,8 +131,6 @@ func TestBadSchemasAndRecords(t *testing.T) {
 		tree      = `{"type":"record","name":"T","fields":[{"name":"c","type":{"type":"array","items":"T"}}]}`
 		protoTree = proto3 + `message T { repeated T c = 1; string s = 2; repeated int32 n = 3; }`
 		protoAny  = proto3 + `import "google/protobuf/any.proto"; message M { google.protobuf.Any a = 1; repeated M c = 2; bytes b = 3; }`
-
-		shownAsItIs = "" // no JSON Schema is applied, so none can be costly
 	)
 	varint := func(n int) string { return string(binary.AppendVarint(nil, int64(n))) }
 	doubling := `"null"` // 2^40 nulls in no bytes
@@ -169,17 +166,6 @@ func TestBadSchemasAndRecords(t *testing.T) {
 	}
 	wide := "message W {" + many(5000, "int32 f%d = %[1]d;") + "}"
 	dotted := strings.Repeat(long[:400]+".", 1000) + "a"
-	chain := "" // from d0 to d400
-	for i := range 400 {
-		chain += fmt.Sprintf(`"d%d":{"$ref":"#/definitions/d%d"},`, i, i+1)
-	}
-	afterChain := func(schema string) string {
-		return `{"$ref":"#/definitions/d0","definitions":{` + chain + `"d400":` + schema + `}}`
-	}
-	var alike strings.Builder // different items with one hash
-	for i := range 5000 {
-		fmt.Fprintf(&alike, "[%s0],", strings.NewReplacer("0", "null,", "1", "false,").Replace(fmt.Sprintf("%013b", i)))
-	}
 	mock := schemastest.Start(t, false)
 	r := open(t, mock.URL)
 	for i, test := range []struct{ name, kind, schema, payload, want string }{
@@ -259,28 +245,13 @@ func TestBadSchemasAndRecords(t *testing.T) {
 			message M { confluent.type.Decimal d = 1 [(confluent.field_meta) = {params: [{key: "scale", value: "2"}]}]; }`, "\x00\x0a\x05\x0a\x01\x7b\x18\x02", `{"d":"1.23"} <nil>`},
 
 		{"no JSON", "JSON", `{}`, "{grain", "it is no JSON"},
-		{"wrong JSON", "JSON", `{"properties":{"a":{"$ref":"#/$defs/A"}},"$defs":{"A":{"type":"integer"}}}`, `{"a": "x"}`, shownAsItIs},
-		{"missing property", "JSON", `{"required":["a"]}`, `{}`, shownAsItIs},
-		{"cents", "JSON", `{"multipleOf":0.01}`, `19.99`, shownAsItIs},
-		{"no JSON Schema", "JSON", `{"type":`, `{}`, shownAsItIs},
-		{"endless reference", "JSON", `{"$ref":"#"}`, `{}`, shownAsItIs},
-		{"doubling alternatives", "JSON", `{"$ref":"#/definitions/d0","definitions":{` + alternatives + `}}`, `12`, shownAsItIs},
-		{"reference to a URL", "JSON", `{"$ref":"` + mock.URL + `/a.json"}`, `{}`, shownAsItIs},
-		{"large pattern", "JSON", `{"pattern":"` + strings.Repeat("a{1000}", 500) + `"}`, `"a"`, shownAsItIs},
-		{"long property", "JSON", `{"properties":{"` + long + `":{"properties":{` + many(3000, `"f%d":{},`) + `"z":{}}}}}`, `{}`, shownAsItIs},
-		{"many rules", "JSON", `{"allOf":[` + strings.Repeat(`{},`, 300_000) + `{}]}`, `{}`, shownAsItIs},
-		{"wide ranges", "JSON", `{"pattern":"(?i)` + strings.Repeat(`[B-😀]`, 500) + `"}`, `"a"`, shownAsItIs},
-		{"long divisor", "JSON", `{"multipleOf":` + strings.Repeat("7", 500_000) + `}`, strings.Repeat("7", 1<<20), shownAsItIs},
-		{"nested ids", "JSON", strings.Repeat(`{"$id":"`+long[:1900]+`/","not":`, 90) + `{"x":[` + many(30_000, `{"$id":"%d"},`) + `0]}` + strings.Repeat("}", 90), `1`, shownAsItIs},
-		{"many comparisons", "JSON", `{"allOf":[` + strings.Repeat(`{"uniqueItems":true},`, 1000) + `{}]}`, "[" + many(90_000, "%d,") + "0]", shownAsItIs},
-		{"items with one hash", "JSON", `{"uniqueItems":true}`, "[" + alike.String() + "0]", shownAsItIs},
-		{"large exponents", "JSON", `{"items":{"type":"integer"}}`, "[" + strings.Repeat("1e999999,", 1000) + "0]", shownAsItIs},
-		{"long text in a deep error", "JSON", afterChain(`{"maxLength":1}`), `"` + strings.Repeat(long, 10) + `"`, shownAsItIs},
-		{"many names in a deep error", "JSON", afterChain(`{"additionalProperties":false}`), "{" + many(50_000, `"%d":0,`) + `"z":0}`, shownAsItIs},
-		{"many errors", "JSON", `{"items":{"anyOf":[` + strings.Repeat(`{"type":"null"},`, 9) + `{}]}}`, "[" + strings.Repeat("1,", 5000) + "0]", shownAsItIs},
-		{"many schemas", "JSON", `{"allOf":[` + strings.Repeat(`{"minimum":0.1},`, 19_000) + `{}]}`, `1`, shownAsItIs},
-		{"many objects", "JSON", `{"items":{"type":"object","properties":{"a":{"type":"integer"},"b":{"type":"string"}}}}`, "[" + strings.Repeat(`{"a":1,"b":"x"},`, 30_000) + "{}]", shownAsItIs},
-		{"deep JSON", "JSON", `{"items":{"$ref":"#"}}`, strings.Repeat("[", 5000) + strings.Repeat("]", 5000), shownAsItIs},
+		{"wrong JSON", "JSON", `{"properties":{"a":{"$ref":"#/$defs/A"}},"$defs":{"A":{"type":"integer"}}}`, `{"a": "x"}`, `{"a":"x"} <nil>`},
+		{"no JSON Schema", "JSON", `{"type":`, `{}`, "{} <nil>"},
+		{"reference to a URL", "JSON", `{"$ref":"` + mock.URL + `/a.json"}`, `{}`, "{} <nil>"},
+		{"doubling alternatives", "JSON", `{"$ref":"#/definitions/d0","definitions":{` + alternatives + `}}`, `12`, "12 <nil>"},
+		{"no UTF-8", "JSON", `{}`, "\"\xff\"", "it is not UTF-8"},
+		{"deepest JSON", "JSON", `{}`, strings.Repeat("[", 10_000) + strings.Repeat("]", 10_000), "]] <nil>"},
+		{"too deep JSON", "JSON", `{}`, strings.Repeat("[", 10_001) + strings.Repeat("]", 10_001), "exceeded max depth"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			id := int32(1000 + i)
@@ -290,7 +261,7 @@ func TestBadSchemasAndRecords(t *testing.T) {
 			runtime.ReadMemStats(&before)
 			d := r.Decode(t.Context(), Place{}, record)
 			runtime.ReadMemStats(&after)
-			wantText(t, d, cmp.Or(test.want, fits(strings.ReplaceAll(test.payload, " ", ""))))
+			wantText(t, d, test.want)
 			if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 150<<20 { // with the mock
 				t.Errorf("it allocated %d MiB", allocated>>20)
 			}

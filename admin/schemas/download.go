@@ -55,6 +55,9 @@ func (d *download) run(ctx context.Context, id int32, subject string) error {
 		return err
 	}
 	d.kind = r.SchemaType
+	if d.kind == "JSON" {
+		r.References = nil // jsonCodec needs none
+	}
 	return d.add(ctx, "", r.Subject, r)
 }
 

@@ -19,7 +19,7 @@ type protobufCodec struct {
 	longestName int                                               // the bytes of the longest name of a field or an enum's value
 }
 
-// decode returns the JSON of a record. After a flaw, it returns both the JSON and the error.
+// decode returns the JSON of a record. After a flaw, which is an error that does not stop the decoding, it returns the JSON and the error.
 func (c *protobufCodec) decode(payload []byte) ([]byte, error) {
 	d, payload, err := c.messageOf(payload)
 	if err != nil {

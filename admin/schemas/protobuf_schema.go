@@ -26,7 +26,7 @@ type protoLinker struct {
 	textByPath      map[string]string
 	google          *descriptorpb.FileDescriptorSet // Google's built-in files; nil until needed
 	files           map[string]*protoFile           // by path
-	size            protoSize
+	tokens          protoSize
 	lookupBytesLeft int // see FindDescriptorByName
 }
 

@@ -23,7 +23,7 @@ func (l *protoLinker) parse(path, text string) (file *descriptorpb.FileDescripto
 		file = new(descriptorpb.FileDescriptorProto)
 		return file, false, proto.UnmarshalOptions{RecursionLimit: maxDepth, AllowPartial: true}.Unmarshal(serialized, file)
 	}
-	slim, err := withoutOptions(text, &l.size)
+	slim, err := withoutOptions(text, &l.tokens)
 	if err != nil {
 		return nil, true, err
 	}

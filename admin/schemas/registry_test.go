@@ -178,6 +178,13 @@ func TestSchemasAreRemembered(t *testing.T) {
 	}
 }
 
+func TestJSONSchemaNeedsNoReference(t *testing.T) {
+	mock := schemastest.Start(t, false)
+	missing := []schemastest.Reference{{Name: "a.json", Subject: "gone", Version: 1}}
+	mock.Add(100, schemastest.Schema{Type: "JSON", Schema: `{"$ref":"a.json"}`, References: missing})
+	wantText(t, open(t, mock.URL).Decode(t.Context(), Place{}, schemastest.Frame(100, `{"a":1}`)), `{"a":1} <nil>`)
+}
+
 func TestBadReferences(t *testing.T) {
 	mock := schemastest.Start(t, false)
 	r := open(t, mock.URL)
