@@ -71,7 +71,7 @@ func TestPodmanInstall(t *testing.T) {
 	clone := t.TempDir()
 	dist := filepath.Join(clone, "dist")
 	shell(t, 15*time.Minute, clone, `mkdir scripts; echo 'exec "$CLONE/scripts/release" "$@"' >scripts/release; chmod +x scripts/release`+"\n"+build,
-		"CLONE="+harness.Repository(), "DIST="+dist, "PLATFORMS=linux-"+runtime.GOARCH)
+		"CLONE="+harness.Repository(), "DIST="+dist, "PLATFORMS=linux-"+runtime.GOARCH, "GOTOOLCHAIN=local")
 
 	t.Run("archive", func(t *testing.T) {
 		if said := shell(t, time.Minute, dist, unpack); !strings.HasPrefix(said, "gracchus 0.1.0 ") {

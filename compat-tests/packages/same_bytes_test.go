@@ -29,7 +29,7 @@ func TestSameBytes(t *testing.T) {
 		cmd := exec.Command("bash", "-euo", "pipefail", "-c", script)
 		cmd.Dir = folder
 		cmd.Env = append(os.Environ(), "REPOSITORY="+harness.Repository(), "PLATFORMS=linux-"+runtime.GOARCH, "CGO_ENABLED="+withC,
-			"version="+version, "parts="+parts)
+			"GOTOOLCHAIN=local", "version="+version, "parts="+parts)
 		return harness.Run(t, 30*time.Minute, cmd)
 	}
 	// The commit has the working tree as it is now. Tests and their data do not go into a release.
