@@ -7,7 +7,8 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// The archives of format 19 in the folder mirrorFormats are those of format 18 after the migration of their old mirror.
+// The archives of format 19 in the folder mirrorFormats are those of format 18 after the migration of their old mirror. The previous
+// release must open them too.
 //
 // To record archives, run TestDataOfMigratedMirror. Set GRACCHUS_BINARY to the binary of that release and RECORD_FORMAT to 19.
 func TestDataOfMigratedMirror(t *testing.T) {
@@ -24,10 +25,12 @@ func TestDataOfMigratedMirror(t *testing.T) {
 				{"/config/brokers/<default>", `"gracchus.note.mirror.main.retention.ms":"1000"`},
 				{"/config/brokers/<default>", `"gracchus.note.mirror.main.retention.bytes":"1"`},
 			})
-			p := startMirrorPair(t, dir)
-			p.checkEarlierRules()
-			p.checkCopies()
-			p.stop()
+			for _, binary := range []string{harness.Binary(t), harness.Previous(t)} {
+				p := startMirrorPairOf(t, binary, dir)
+				p.checkEarlierRules()
+				p.checkCopies()
+				p.stop()
+			}
 		})
 	}
 }

@@ -32,13 +32,18 @@ type mirrorPair struct {
 }
 
 func startMirrorPair(t *testing.T, dir string) mirrorPair {
+	return startMirrorPairOf(t, harness.Binary(t), dir)
+}
+
+func startMirrorPairOf(t *testing.T, binary, dir string) mirrorPair {
 	sources := t.TempDir()
-	return mirrorPair{t, startMirrorSite(t, dir, "main", sources), startMirrorSite(t, dir, "standby", sources)}
+	return mirrorPair{t, startMirrorSite(t, binary, dir, "main", sources), startMirrorSite(t, binary, dir, "standby", sources)}
 }
 
 // startMirrorSite starts one cluster, and adds it to the folder with the sources of mirrors.
-func startMirrorSite(t *testing.T, dir, name, sources string) *harness.Broker {
+func startMirrorSite(t *testing.T, binary, dir, name, sources string) *harness.Broker {
 	o := formatOptions(filepath.Join(dir, name), 9)
+	o.Binary = binary
 	o.Properties = append(o.Properties, "gracchus.mirror.sources.dir="+sources,
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:ANONYMOUS")
 	b := harness.StartGracchus(t, o)

@@ -36,9 +36,9 @@ func TestDataOfMirrorNotes(t *testing.T) {
 			dir := unpackFormat(t, filepath.Join(mirrorFormats, "18-"+state+".tar.gz"))
 			checkContentOfNotes(t, dir)
 			sources := t.TempDir()
-			p := mirrorPair{t: t, main: startMirrorSite(t, dir, "main", sources)}
+			p := mirrorPair{t: t, main: startMirrorSite(t, harness.Binary(t), dir, "main", sources)}
 			p.checkLostTail()
-			p.standby = startMirrorSite(t, dir, "standby", sources)
+			p.standby = startMirrorSite(t, harness.Binary(t), dir, "standby", sources)
 			p.checkEarlierRules()
 			p.checkCopies()
 			p.endDrill()
@@ -70,7 +70,7 @@ func recordMirrorNotes(t *testing.T, format int, killed bool) {
 	}
 	end(p.standby)
 	losePower(t, p.main, "cut")
-	p.main = startMirrorSite(t, dir, "main", t.TempDir()) // without its source
+	p.main = startMirrorSite(t, harness.Binary(t), dir, "main", t.TempDir()) // without its source
 	p.checkLostTail()
 	end(p.main)
 	packFormat(t, dir, mirrorFormats, format, killed)

@@ -10,7 +10,7 @@ import (
 func TestCommandsWithKafka4(t *testing.T) {
 	t.Parallel()
 	b := harness.StartKafka4(t, harness.Options{Properties: []string{"offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1"}})
-	runDocumented(t, b, `gracchus group create-queue workers --topic jobs --max-deliveries 2
+	runDocumented(t, b, `gracchus group create-queue workers --topic jobs --max-deliveries 2  # shows gets no prefetch limit
 printf 'a\nb\nc\nd\n' | gracchus produce jobs
 gracchus consume jobs --queue workers --max-messages 1  # prints: a
 gracchus consume jobs --queue workers --max-messages 2  # prints: b, c

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -38,6 +39,10 @@ func TestMirrorBesideKafka(t *testing.T) {
 		source.trim(topic, 0, 13)
 		m.awaitEqual(topic)
 	}
+	m.refused("missing on broker 3", "drill begin")
+	if said, _ := runCommand(t, target.cluster.Member(1), "doctor", "--json"); !strings.Contains(said, "mirror.version is missing on broker 3") {
+		t.Errorf("doctor does not name Kafka's broker:\n%s", said)
+	}
 
 	m.run("promote", "--still", "1s")
 	m.checkWritable(topic)
@@ -45,4 +50,27 @@ func TestMirrorBesideKafka(t *testing.T) {
 		broker.Terminate(mirrorPatience)
 	}
 	m.checkPromoted(topic)
+}
+
+// TestMirrorGoingBackToKafka takes the steps of docs/reference/mirror.md for a promoted topic.
+func TestMirrorGoingBackToKafka(t *testing.T) {
+	t.Parallel()
+	const topic = "orders"
+	m := newMirror(startSite(t, harness.ClusterOptions{Brokers: 1}), startSite(t, harness.ClusterOptions{Brokers: 1}))
+	m.source.createTopic(topic, 1)
+	m.source.write(newRecords(topic, 1, 1))
+	m.run("create", "--topics", topic)
+	m.run("promote", "--still", "1s")
+	m.run("delete")
+	m.target.command("config alter topic " + topic + " --delete-config gracchus.mirror.state")
+
+	broker := m.target.cluster.Member(1)
+	broker.Terminate(mirrorPatience)
+	broker.Replace()
+	broker.Start()
+	m.target.awaitInSync()
+	m.target.set(topic, "retention.ms", "1000000")
+	if written := m.target.write(newRecords(topic, 1, 1)); written[0].Offset != 1 {
+		t.Errorf("Kafka has appended at offset %d, want 1", written[0].Offset)
+	}
 }

@@ -3,14 +3,19 @@ package integration
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin/checkup"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -27,7 +32,37 @@ func setInZooKeeper(t *testing.T, b *simulator.Broker, topic string, values map[
 	time.Sleep(time.Second) // in the bubble: until all parts have reacted
 }
 
-// The brokers of these tests have tiered storage off.
+func TestOneBrokerHasNoTieredStorage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newTieredCluster(t, 1, 1, nil, nil)
+		defer s.close()
+		s.AddNode(nil)
+		s.Nodes[1].Start()
+		s.Within(simulator.StartLimit, "broker 2 runs", func() bool { return s.Runs(2) })
+		c := s.Client()
+		defer c.Close()
+		simulator.CreateTopicOnBrokers(t, c, "events", "1", 1, 2)
+
+		_, err := kadm.NewClient(c).CreateTopic(t.Context(), 1, 1, map[string]*string{"remote.storage.enable": new("true")}, "new")
+		if !errors.Is(err, kerr.InvalidConfig) {
+			t.Errorf("a new tiered topic got %v, want a refusal", err)
+		}
+
+		setInZooKeeper(t, s.Nodes[0].Broker(), "events", map[string]string{"remote.storage.enable": "true"})
+		time.Sleep(time.Minute) // broker 2 leaves the ISR
+		metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		found := checkup.Run(t.Context(), checkup.Cluster{Client: c, Metadata: metadata, Source: c, VisitLimit: time.Minute, Patience: time.Minute})
+		if problems := fmt.Sprint(found.Problems()); !strings.Contains(problems, "Broker 2 has no tiered storage, so") {
+			t.Errorf("doctor does not name the cause: %s", problems)
+		}
+	})
+}
+
+// The brokers of the next tests have tiered storage off.
 
 func TestTieredTopicRefusesStart(t *testing.T) {
 	for name, local := range map[string]bool{"with a log here": true, "on other brokers": false} {
