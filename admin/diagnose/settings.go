@@ -104,8 +104,8 @@ func (n SettingNames) accepts(name string) bool {
 	switch {
 	case !MayBeMisspelt(name), slices.Contains(n.Known, name), strings.HasPrefix(name, movesPrefix):
 		return true
-	case name == mirrorconfig.OldProducerIDs, mirrorconfig.IsNote(name):
-		// Gracchus sets these itself. After a downgrade the brokers may not know them, but they are needed again after the next upgrade.
+	case mirrorconfig.IsNote(name):
+		// The previous release does not know all notes, and they are needed again after the next upgrade.
 		return true
 	}
 	// Only a Gracchus broker can tell whether a name with ownPrefix is right.

@@ -29,7 +29,8 @@ func checkTopology(running, wanted kubeapi.Metadata) error {
 	oldErr := json.Unmarshal([]byte(before), &old)
 	nextErr := json.Unmarshal([]byte(after), &next)
 	if err := errors.Join(oldErr, nextErr); err != nil {
-		return fmt.Errorf("the annotation %s of %s is missing or damaged: %w", topologyAnnotation, running.Name, err)
+		return fmt.Errorf("the annotation %s of %s is missing or damaged; with an old chart, first upgrade to the previous release: %w",
+			topologyAnnotation, running.Name, err)
 	}
 	const refused = "the upgrade is refused: "
 	stopped := old.Maintenance || next.Maintenance

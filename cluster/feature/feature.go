@@ -19,8 +19,11 @@ const (
 	Transaction = "transaction.version" // level 2: transactions of version 2 (KIP-890)
 )
 
-// MirrorLevel is the level of Mirror that a broker needs for any work with mirrors.
-const MirrorLevel int16 = 3
+// The levels that a broker needs for any work with mirrors, or with relay topics.
+const (
+	MirrorLevel int16 = 3
+	RelayLevel  int16 = 2
+)
 
 // Range has the levels of a feature that this release supports. Level 0 means off.
 type Range struct {
@@ -35,7 +38,7 @@ var table = []Range{
 	{Name: Group, Min: 0, Max: 1},
 	{Name: Mirror, Min: 0, Max: MirrorLevel},
 	{Name: Queue, Min: 0, Max: 1},
-	{Name: Relay, Min: 0, Max: 2},
+	{Name: Relay, Min: 0, Max: RelayLevel},
 	{Name: Share, Min: 0, Max: 1},
 	{Name: Streams, Min: 0, Max: 1},
 	{Name: Transaction, Min: 0, Max: 2},

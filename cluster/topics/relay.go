@@ -47,12 +47,11 @@ func (m *Manager) checkRelay(ctx context.Context, c overridesChange) error {
 			return err
 		}
 	}
-	if c.makesRelay() && m.isInternal(c.topic) {
-		return invalidRelay("%s is an internal topic, and cannot be a relay topic", c.topic)
-	}
 	if c.makesRelay() {
-		const level = 2
-		if err := checkFeature(ctx, m.zk, feature.Relay, level, invalidRelay); err != nil {
+		if m.isInternal(c.topic) {
+			return invalidRelay("%s is an internal topic, and cannot be a relay topic", c.topic)
+		}
+		if err := checkFeature(ctx, m.zk, feature.Relay, feature.RelayLevel, invalidRelay); err != nil {
 			return err
 		}
 	}

@@ -136,7 +136,7 @@ func checkFeature(ctx context.Context, zk *zkmeta.Client, name string, level int
 		}
 	}
 	if len(lacking) > 0 {
-		return refuse("every broker needs the feature %s %d; first replace or upgrade the brokers that lack it: %s",
+		return refuse("every broker needs the feature %s %d; first replace the brokers that lack it: %s",
 			name, level, text.Join(lacking, ", "))
 	}
 	return nil
