@@ -20,6 +20,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/protocoltest"
 	"github.com/gracchus-mq/gracchus/security/authn"
 )
 
@@ -80,7 +81,7 @@ func TestBrokerPassesMaxConnections(t *testing.T) {
 		}
 		t.Cleanup(func() { c.Close() })
 		c.SetDeadline(time.Now().Add(time.Minute))
-		c.Write(protocol.EncodeRequest(nil, 1, clientID, kmsg.NewPtrApiVersionsRequest())) // an error shows in the read, too
+		c.Write(protocoltest.Request(1, clientID, kmsg.NewPtrApiVersionsRequest())) // an error shows in the read, too
 		return c
 	}
 	expectResponse := func(c net.Conn) {

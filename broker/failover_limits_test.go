@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/internal/java/jaas"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/protocoltest"
 	"github.com/gracchus-mq/gracchus/security/authn"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 	"github.com/gracchus-mq/gracchus/security/tlsconf/tlsconftest"
@@ -101,7 +102,7 @@ func (c *crowd) stayAt(address string) (connected bool) {
 	}
 	c.loggedIn.Add(1)
 	defer c.loggedIn.Add(-1)
-	nc.Write(protocol.EncodeRequest(nil, 1, "app", kmsg.NewPtrApiVersionsRequest())) // an error shows in the read, too
+	nc.Write(protocoltest.Request(1, "app", kmsg.NewPtrApiVersionsRequest())) // an error shows in the read, too
 	if _, err := protocol.ReadFrame(nc, 1<<20, nil); err != nil {
 		return true
 	}

@@ -28,7 +28,7 @@ func TestHeadersAgainstKmsg(t *testing.T) {
 			if isFlexible(key, v) != req.IsFlexible() {
 				t.Errorf("%v version %d: flexible %v, want %v", key, v, isFlexible(key, v), req.IsFlexible())
 			}
-			frame := EncodeRequest(nil, 7, "client", req)
+			frame := requestFrame(t, 7, "client", req)
 			formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("client"))
 			// kmsg forgets size and body of the one request without client id.
 			bare := key == ControlledShutdown && v == 0
@@ -59,11 +59,14 @@ func TestHeadersAgainstKmsg(t *testing.T) {
 	}
 }
 
-func TestEncodeRequestAppends(t *testing.T) {
+func TestAppendRequestKeepsTheBytesBefore(t *testing.T) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.SetVersion(12)
-	one := EncodeRequest(nil, 1, "c", req)
-	two := EncodeRequest(bytes.Clone(one), 1, "c", req)
+	one := requestFrame(t, 1, "c", req)
+	two, err := AppendRequest(bytes.Clone(one), 1, "c", req)
+	if err != nil {
+		t.Fatal(err)
+	}
 	if !bytes.Equal(two, append(bytes.Clone(one), one...)) {
 		t.Errorf("two requests were encoded as %x, want %x twice", two, one)
 	}
@@ -107,7 +110,7 @@ func TestParseRequestHeaderSkipsTags(t *testing.T) {
 }
 
 func TestParseRequestHeaderReusesClientID(t *testing.T) {
-	frame := EncodeRequest(nil, 1, "a client with a long id", kmsg.NewPtrMetadataRequest())[4:]
+	frame := requestFrame(t, 1, "a client with a long id", kmsg.NewPtrMetadataRequest())[4:]
 	h, _, _ := ParseRequestHeader(frame)
 	allocs := testing.AllocsPerRun(100, func() {
 		again, _, err := ParseRequestHeaderReusing(frame, h.ClientID)
@@ -145,7 +148,7 @@ func FuzzParseRequestHeader(f *testing.F) {
 	for _, v := range []int16{0, 9} {
 		req := kmsg.NewPtrMetadataRequest()
 		req.SetVersion(v)
-		f.Add(EncodeRequest(nil, 1, "c", req)[4:])
+		f.Add(requestFrame(f, 1, "c", req)[4:])
 	}
 	f.Add([]byte{0, 7, 0, 0, 0, 0, 0, 1})
 	for _, frame := range traffic.Kafka(f) {
@@ -162,4 +165,13 @@ func FuzzParseRequestHeader(f *testing.F) {
 			t.Fatalf("header %+v with body %x, which are not parts of the frame", h, body)
 		}
 	})
+}
+
+func requestFrame(tb testing.TB, correlationID int32, clientID string, req kmsg.Request) []byte {
+	tb.Helper()
+	frame, err := AppendRequest(nil, correlationID, clientID, req)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return frame
 }

@@ -3,6 +3,7 @@ package protocol
 import (
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"slices"
 
@@ -16,9 +17,18 @@ import (
 // This file moves the byte when it encodes and decodes. Otherwise epoch 1 would be read as 256.
 const stopReplicaKRaft = 4
 
-// EncodeRequest appends a whole request to dst: size, header, body. Like kmsg, it returns nil if a string is too long
-// for the protocol (ErrLongString).
-func EncodeRequest(dst []byte, correlationID int32, clientID string, req kmsg.Request) []byte {
+// WriteRequest writes a whole request to w, in one call.
+func WriteRequest(w io.Writer, correlationID int32, clientID string, req kmsg.Request) error {
+	frame, err := AppendRequest(nil, correlationID, clientID, req)
+	if err != nil {
+		return err
+	}
+	_, err = w.Write(frame)
+	return err
+}
+
+// AppendRequest appends a whole request to dst: size, header, body. The error wraps ErrLongString.
+func AppendRequest(dst []byte, correlationID int32, clientID string, req kmsg.Request) ([]byte, error) {
 	start := len(dst)
 	key := APIKey(req.Key())
 	version := req.GetVersion()
@@ -34,7 +44,7 @@ func EncodeRequest(dst []byte, correlationID int32, clientID string, req kmsg.Re
 	body := len(dst)
 	dst = req.AppendTo(dst)
 	if dst == nil {
-		return nil
+		return nil, fmt.Errorf("encode a request of %v: %w", key, ErrLongString)
 	}
 	if key == StopReplica && version == stopReplicaKRaft {
 		// kmsg has written: id (4 bytes), epoch (4), flag (1). Reorder that to: id, flag, epoch.
@@ -43,7 +53,7 @@ func EncodeRequest(dst []byte, correlationID int32, clientID string, req kmsg.Re
 		copy(dst[body+5:], epoch[:])
 	}
 	wire.PutInt32(dst[start:], int32(len(dst)-start-4))
-	return dst
+	return dst, nil
 }
 
 // DecodeRequest decodes the body that ParseRequestHeader returned. Byte slices

@@ -74,7 +74,7 @@ func TestShapesAgainstKmsg(t *testing.T) {
 				req := kmsg.RequestForKey(int16(key))
 				fill(r, reflect.ValueOf(req).Elem())
 				req.SetVersion(v)
-				frame := EncodeRequest(nil, 0, "", req)
+				frame := requestFrame(t, 0, "", req)
 				body := frame[len(frame)-len(req.AppendTo(nil)):]
 				w := shapeWalker{left: math.MaxInt, r: wire.NewReader(body, isFlexible(key, v)), version: v}
 				if w.structure(shapes[key].fields); w.err() != nil || w.r.Len() != 0 {
@@ -85,7 +85,7 @@ func TestShapesAgainstKmsg(t *testing.T) {
 				if err != nil {
 					t.Fatalf("%v version %d: %v", key, v, err)
 				}
-				if again := EncodeRequest(nil, 0, "", got); string(again) != string(frame) {
+				if again := requestFrame(t, 0, "", got); string(again) != string(frame) {
 					t.Fatalf("%v version %d: %x\nwas decoded and encoded as %x", key, v, frame, again)
 				}
 				if len(body) > 0 {
@@ -220,7 +220,7 @@ func TestStopReplica4IsKafkas(t *testing.T) {
 	const kafkas = "\x00\x00\x00\x01\x00\x00\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00\x03\x01\x00"
 	req := kmsg.NewPtrStopReplicaRequest()
 	req.Version, req.ControllerID, req.ControllerEpoch, req.BrokerEpoch = 4, 1, 2, 3
-	frame := EncodeRequest(nil, 7, "c", req)
+	frame := requestFrame(t, 7, "c", req)
 	if got := string(frame[len(frame)-len(kafkas):]); got != kafkas {
 		t.Errorf("encoded as %x, want %x", got, kafkas)
 	}

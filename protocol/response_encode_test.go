@@ -3,6 +3,7 @@ package protocol
 import (
 	"bytes"
 	"errors"
+	"io"
 	"math"
 	"math/rand/v2"
 	"reflect"
@@ -63,7 +64,7 @@ func TestOtherLongStringsAreRefused(t *testing.T) {
 			t.Errorf("%s: error %v", name, err)
 		}
 	}
-	if frame := EncodeRequest(nil, 1, "client", &kmsg.FindCoordinatorRequest{CoordinatorKey: tooLong}); frame != nil {
-		t.Errorf("a request: got %d bytes, want nil", len(frame))
+	if err := WriteRequest(io.Discard, 1, "client", &kmsg.FindCoordinatorRequest{CoordinatorKey: tooLong}); !errors.Is(err, ErrLongString) {
+		t.Errorf("a request: error %v", err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
-	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/protocoltest"
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
@@ -139,7 +139,7 @@ func roundTrip(tb testing.TB, req kmsg.Request, version int16) func() {
 	w.lead("t", 1, 0)
 	w.produce("t", 0, batch(16, 1000))
 	req.SetVersion(version)
-	frame := protocol.EncodeRequest(nil, 1, "client", req)
+	frame := protocoltest.Request(1, "client", req)
 	response := make([]byte, 1<<20)
 	return func() {
 		if _, err := w.conn.Write(frame); err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
-	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/protocoltest"
 )
 
 // groupPaths are the frequent requests of groups, with the largest number of allocations for
@@ -56,7 +56,7 @@ func groupRoundTrip(tb testing.TB, make func(string, *kmsg.JoinGroupResponse) (k
 		w.expect("commit", r.Topics[0].Partitions[0].ErrorCode, nil)
 	}
 	w.conn.SetReadDeadline(time.Time{})
-	frame := protocol.EncodeRequest(nil, 1, "client", req)
+	frame := protocoltest.Request(1, "client", req)
 	response := [1 << 16]byte{}
 	return func() {
 		if _, err := w.conn.Write(frame); err != nil {

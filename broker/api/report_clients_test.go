@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/protocoltest"
 	"github.com/gracchus-mq/gracchus/protocol/report"
 	"github.com/gracchus-mq/gracchus/protocol/report/clientstatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -31,7 +32,7 @@ func newClientsWorld(t *testing.T) *aclWorld {
 func (w *world) sendAs(c net.Conn, clientID string, version int16, req kmsg.Request) (resp kmsg.Response, in, out int64) {
 	w.t.Helper()
 	req.SetVersion(version)
-	frame := protocol.EncodeRequest(nil, 1, clientID, req)
+	frame := protocoltest.Request(1, clientID, req)
 	if _, err := c.Write(frame); err != nil {
 		w.t.Fatal(err)
 	}

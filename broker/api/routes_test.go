@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/protocoltest"
 )
 
 // announced are the lowest and highest versions of each key in ApiVersions, in the order of the keys. The
@@ -85,7 +86,7 @@ func TestApiVersionsOfTheFuture(t *testing.T) {
 	w.receive(w.conn, req)
 	// The broker does not know these versions, so it cannot read the body.
 	for _, version := range []int16{5, 126, -1} {
-		frame := protocol.EncodeRequest(nil, 9, "c", req)
+		frame := protocoltest.Request(9, "c", req)
 		frame[6], frame[7] = byte(version>>8), byte(version)
 		if _, err := w.conn.Write(frame); err != nil {
 			t.Fatal(err)
@@ -239,7 +240,7 @@ func TestRequestsThatCannotBeRead(t *testing.T) {
 			req := kmsg.RequestForKey(int16(r.Key))
 			req.SetVersion(version)
 			fillRequest(req)
-			frame := protocol.EncodeRequest(nil, 1, "c", req)
+			frame := protocoltest.Request(1, "c", req)
 			cut := frame[:len(frame)-1]
 			cut[3]-- // frames may be cut anywhere; here the last byte of the body is missing
 			if cut[3] == 0xff {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/protocoltest"
 )
 
 // slowLink delivers 5 MB a second.
@@ -84,7 +85,7 @@ func expectEveryPartition(w *world, c io.ReadWriter, partitions int32, batchSize
 	}
 	served := map[int32]bool{}
 	for len(served) < int(partitions) {
-		c.Write(protocol.EncodeRequest(nil, 1, "slow", req)) // the read fails after an error
+		c.Write(protocoltest.Request(1, "slow", req)) // the read fails after an error
 		frame, err := protocol.ReadFrame(c, 100<<20, nil)
 		resp := kmsg.FetchResponse{Version: req.Version}
 		if err == nil {

@@ -265,7 +265,7 @@ func (w *world) dial(l *inproc.Listener) net.Conn {
 func (w *world) send(c net.Conn, req kmsg.Request, version int16) {
 	req.SetVersion(version)
 	w.next++
-	if _, err := c.Write(protocol.EncodeRequest(nil, w.next, "test", req)); err != nil {
+	if err := protocol.WriteRequest(c, w.next, "test", req); err != nil {
 		w.t.Fatal(err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/protocoltest"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/security/tlsconf"
 )
@@ -111,7 +112,7 @@ func TestOddLoginsInTheOverflow(t *testing.T) {
 func probeWith(content string) []byte {
 	probe := &kmsg.ApiVersionsRequest{Version: protocol.ProbeVersion}
 	probe.UnknownTags.Set(protocol.ProbeTag, []byte(content))
-	return protocol.EncodeRequest(nil, 1, protocol.ProbeClientID, probe)
+	return protocoltest.Request(1, protocol.ProbeClientID, probe)
 }
 
 // A broker without a registration passes the limit of an address from which it has probed. Clients at that address do not.

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/protocoltest"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/security/quota"
 )
@@ -57,7 +58,7 @@ func expectWaiting(t *testing.T, c net.Conn, d time.Duration) {
 func TestBrokersPassTheLimitsOfConnections(t *testing.T) {
 	probe := new(kmsg.ApiVersionsRequest)
 	probe.SetVersion(protocol.ProbeVersion)
-	ofBrokers := [][]byte{ofFollower, frame(protocol.LeaderAndIsr, 1, 1, "x"), protocol.EncodeRequest(nil, 1, protocol.ProbeClientID, probe)}
+	ofBrokers := [][]byte{ofFollower, frame(protocol.LeaderAndIsr, 1, 1, "x"), protocoltest.Request(1, protocol.ProbeClientID, probe)}
 	settings := map[string]string{"all": "max.connections", "listener": "max.connections", "descriptors": "ulimit -n", "rate": "max.connection.creation.rate"}
 	for name, limit := range map[string]func(*Config){
 		"all":         func(cfg *Config) { cfg.Limits.MaxConnections = 11 },

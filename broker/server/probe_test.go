@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/protocoltest"
 )
 
 func TestProbesAreOnlyForBrokers(t *testing.T) {
@@ -15,7 +16,7 @@ func TestProbesAreOnlyForBrokers(t *testing.T) {
 	probed := func(c net.Conn, content string) bool {
 		req := &kmsg.ApiVersionsRequest{Version: protocol.ProbeVersion}
 		req.UnknownTags.Set(protocol.ProbeTag, []byte(content))
-		write(t, c, protocol.EncodeRequest(nil, 1, protocol.ProbeClientID, req))
+		write(t, c, protocoltest.Request(1, protocol.ProbeClientID, req))
 		_, body := read(t, c)
 		return strings.Contains(body, "probed "+content)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/protocoltest"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
 
@@ -61,7 +62,7 @@ func (s *wordsServer) Identity() sasl.Identity { return s.identity }
 // authRequest encodes a request without its size.
 func authRequest(version int16, req kmsg.Request) []byte {
 	req.SetVersion(version)
-	return protocol.EncodeRequest(nil, 7, "c", req)[4:]
+	return protocoltest.Request(7, "c", req)[4:]
 }
 
 func shakeHands(version int16, mechanism string) []byte {

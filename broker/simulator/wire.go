@@ -92,8 +92,7 @@ func (w *Wire) Close() {
 func (w *Wire) Send(req kmsg.Request) error {
 	w.id++
 	w.pending = append(w.pending, w.id)
-	_, err := w.conn.Write(protocol.EncodeRequest(nil, w.id, cmp.Or(w.ClientID, "simulated"), req))
-	return err
+	return protocol.WriteRequest(w.conn, w.id, cmp.Or(w.ClientID, "simulated"), req)
 }
 
 // Receive reads the response to the oldest outstanding request. resp has its version.

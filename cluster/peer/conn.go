@@ -95,13 +95,8 @@ func (c *conn) writeFrame(f inFlightCall, clientID string) error {
 	if encoded, ok := f.req.(*Encoded); ok {
 		return encoded.writeTo(longWrite{c, f.id}, f.id, clientID)
 	}
-	frame := protocol.EncodeRequest(nil, f.id, clientID, f.req)
-	if frame == nil {
-		return protocol.ErrLongString
-	}
 	c.nc.SetWriteDeadline(f.deadline)
-	_, err := c.nc.Write(frame)
-	return err
+	return protocol.WriteRequest(c.nc, f.id, clientID, f.req)
 }
 
 // longWrite writes a request in pieces, and restarts the request's timeout with each piece. A new controller may send

@@ -32,7 +32,10 @@ var writeBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, w
 // writeTo writes the request with its size and header to w. It streams the pieces, so that a large body is never copied as a whole.
 func (e *Encoded) writeTo(w io.Writer, correlationID int32, clientID string) error {
 	// Encoding the request without its body yields the size field and the header. The size is then corrected to include the body.
-	header := protocol.EncodeRequest(nil, correlationID, clientID, &Encoded{Request: e.Request})
+	header, err := protocol.AppendRequest(nil, correlationID, clientID, &Encoded{Request: e.Request})
+	if err != nil {
+		return err
+	}
 	size := len(header)
 	for _, piece := range e.Body {
 		size += len(piece)
@@ -45,7 +48,7 @@ func (e *Encoded) writeTo(w io.Writer, correlationID int32, clientID string) err
 	for _, piece := range e.Body {
 		buffered.Write(piece)
 	}
-	err := buffered.Flush()
+	err = buffered.Flush()
 	buffered.Reset(nil) // so that the pool does not keep w alive
 	writeBuffers.Put(buffered)
 	return err

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/protocoltest"
 )
 
 // A large request may take longer than the timeout while the broker keeps reading. It fails when the broker stops.
@@ -25,7 +25,7 @@ func TestLongRequest(t *testing.T) {
 		for i := range pieces {
 			req.Body = append(req.Body, slices.Repeat([]byte{byte(i)}, writeBufferBytes/2+i))
 		}
-		want := protocol.EncodeRequest(nil, 0, "controller", req)
+		want := protocoltest.Request(0, "controller", req)
 		own, other := net.Pipe()
 		defer other.Close()
 		c := newConn(own, cluster.Endpoint{}, Config{RequestTimeout: timeout, MaxResponse: 1 << 10})

@@ -93,7 +93,10 @@ func (l *FetchConn) RoundTrip(ctx context.Context, req kmsg.Request, resp kmsg.R
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
 	l.id = (l.id + 1) & math.MaxInt32 // wraps around to 0, and never becomes negative
-	l.out = protocol.EncodeRequest(l.out[:0], l.id, l.ClientID, req)
+	var err error
+	if l.out, err = protocol.AppendRequest(l.out[:0], l.id, l.ClientID, req); err != nil {
+		return err
+	}
 	if _, err := conn.Write(l.out); err != nil {
 		return err
 	}
@@ -103,7 +106,6 @@ func (l *FetchConn) RoundTrip(ctx context.Context, req kmsg.Request, resp kmsg.R
 	} else if cap(l.in) > keptResponse && now.Sub(l.lastLarge) > keepLarge {
 		l.in = nil
 	}
-	var err error
 	l.in, err = protocol.ReadFrame(conn, cmp.Or(l.MaxResponse, maxResponse), l.in)
 	if err != nil {
 		return err

@@ -221,7 +221,7 @@ func asError(code int16, message *string) error {
 func (k *realKafka) ask(req kmsg.Request, version int16) kmsg.Response {
 	req.SetVersion(version)
 	k.id++
-	if _, err := k.conn.Write(protocol.EncodeRequest(nil, k.id, "test", req)); err != nil {
+	if err := protocol.WriteRequest(k.conn, k.id, "test", req); err != nil {
 		panic(err)
 	}
 	frame, err := protocol.ReadFrame(k.conn, 10<<20, nil)

@@ -120,7 +120,7 @@ var layers = []string{
 	"config/dataloss",
 	"config/groupconfig config/internal/imageenv config/internal/passwords config/internaltopic config/mirrorconfig config/relayconfig config/remoteconfig config/ruleconfig config/targettopic",
 
-	"protocol/fault protocol/record",
+	"protocol/fault protocol/protocoltest protocol/record",
 	"protocol",
 	"protocol/apierror protocol/namepattern protocol/report protocol/wire",
 	"protocol/report/accessstatus protocol/report/clientstatus protocol/report/mirrorstatus protocol/report/relaystatus protocol/report/replicastatus protocol/report/sharestatus protocol/report/tierstatus",

@@ -143,7 +143,7 @@ func (p *sourceProxy) pass(client, server net.Conn) error {
 }
 
 func exchange(server net.Conn, req kmsg.Request, resp kmsg.Response) error {
-	if _, err := server.Write(protocol.EncodeRequest(nil, 1, "proxy", req)); err != nil {
+	if err := protocol.WriteRequest(server, 1, "proxy", req); err != nil {
 		return err
 	}
 	frame, err := protocol.ReadFrame(server, 1<<30, nil)

@@ -25,7 +25,7 @@ func RoundTripOn(nc net.Conn, clientID string) RoundTrip {
 	id := int32(0)
 	return func(req kmsg.Request) (kmsg.Response, error) {
 		id++
-		if _, err := nc.Write(protocol.EncodeRequest(nil, id, clientID, req)); err != nil {
+		if err := protocol.WriteRequest(nc, id, clientID, req); err != nil {
 			return nil, err
 		}
 		frame, err := protocol.ReadFrame(nc, maxResponse, nil)

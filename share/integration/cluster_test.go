@@ -194,7 +194,7 @@ func (m *member) call(req kmsg.Request) kmsg.Response {
 	req.SetVersion(m.version)
 	deadline, _ := m.ctx.Deadline()
 	m.conn.SetDeadline(deadline)
-	_, err := m.conn.Write(protocol.EncodeRequest(nil, 1, "raw", req))
+	err := protocol.WriteRequest(m.conn, 1, "raw", req)
 	m.must(err)
 	frame, err := protocol.ReadFrame(m.conn, 100<<20, nil)
 	m.must(err)
