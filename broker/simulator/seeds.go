@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
-	"runtime/debug"
-	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -41,21 +39,10 @@ func EachSeedWithoutBubble(t *testing.T, some, all uint64, run func(t *testing.T
 			}
 			run(t, seed, logger)
 			if t.Failed() {
-				t.Log("to repeat:", repeatCommand(t.Name(), seed))
+				t.Log("to repeat:", seeds.RepeatCluster(t.Name(), seed))
 			}
 		})
 	}
-}
-
-// repeatCommand returns the command that runs a test of this binary with one seed, from the root of the module.
-// Without GRACCHUS_RACE_ALL, a long simulation would skip itself under the race detector, and the command would pass.
-func repeatCommand(test string, seed uint64) string {
-	folder := "./..."
-	if info, ok := debug.ReadBuildInfo(); ok {
-		folder = "." + strings.TrimPrefix(strings.TrimSuffix(info.Path, ".test"), info.Main.Path)
-	}
-	name, _, _ := strings.Cut(test, "/")
-	return fmt.Sprintf("GRACCHUS_RACE_ALL=1 GRACCHUS_CLUSTER_FROM=%d GRACCHUS_CLUSTER_SEEDS=1 go test -race -run '^%s$' %s", seed, name, folder)
 }
 
 // SkipLong skips a long simulation with -short, and under the race detector (see race.Every).

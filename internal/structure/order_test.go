@@ -53,7 +53,7 @@ var layers = []string{
 	"broker/internal/clienttable broker/internal/fanout broker/internal/heap broker/internal/hostenv broker/internal/openfiles",
 	"broker/internal/sizing",
 
-	"console",
+	"console console/integration",
 	"console/history console/search",
 
 	"admin/checkup admin/admintest admin/integration admin/peek",

@@ -2,8 +2,11 @@
 package seeds
 
 import (
+	"fmt"
 	"os"
+	"runtime/debug"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
@@ -26,6 +29,17 @@ func PowerLoss(t *testing.T, from, n uint64) (uint64, uint64) {
 func Cluster(t *testing.T, from, n uint64) (uint64, uint64) {
 	t.Helper()
 	return number(t, "GRACCHUS_CLUSTER_FROM", from), number(t, "GRACCHUS_CLUSTER_SEEDS", n)
+}
+
+// RepeatCluster returns the command that runs a test of this binary with one seed, from the root of the module.
+// Without GRACCHUS_RACE_ALL, a long simulation would skip itself under the race detector, and the command would pass.
+func RepeatCluster(test string, seed uint64) string {
+	folder := "./..."
+	if info, ok := debug.ReadBuildInfo(); ok {
+		folder = "." + strings.TrimPrefix(strings.TrimSuffix(info.Path, ".test"), info.Main.Path)
+	}
+	name, _, _ := strings.Cut(test, "/")
+	return fmt.Sprintf("GRACCHUS_RACE_ALL=1 GRACCHUS_CLUSTER_FROM=%d GRACCHUS_CLUSTER_SEEDS=1 go test -race -run '^%s$' %s", seed, name, folder)
 }
 
 // Walk returns the first seed and the number of seeds for a test that takes random steps. They are from and n,
