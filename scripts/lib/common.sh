@@ -8,8 +8,8 @@ repository=$(dirname "$scripts")
 # shellcheck disable=SC2034
 cache=${GRACCHUS_CACHE:-$HOME/.cache/gracchus}
 
-# previous_release is the commit from which the tests upgrade, and whose brokers must work beside ours. Name it nowhere
-# else: Go's tests get its broker and its chart from scripts/fetch.
+# previous_release is the commit from which the tests upgrade, and whose brokers must work beside ours. No other code
+# names it: Go's tests get its broker and its chart from scripts/fetch.
 # shellcheck disable=SC2034
 previous_release=4a4810df
 
