@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
 	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/internal/listener"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
@@ -90,6 +91,18 @@ func (r *runningBroker) alter(message string, properties ...string) {
 	}
 }
 
+// change alters properties, one of which is "listeners", and waits for those listeners. A slow broker responds before it has them.
+func (r *runningBroker) change(properties ...string) {
+	r.Helper()
+	r.alter("", properties...)
+	i := slices.IndexFunc(properties, func(p string) bool { return strings.HasPrefix(p, "listeners=") })
+	wanted := strings.Split(strings.TrimPrefix(properties[i], "listeners="), ",")
+	poll.Within(time.Minute).Until(r, properties[i], func() bool {
+		open, _ := r.Parts().Listeners.Current()
+		return slices.EqualFunc(open, wanted, func(b listener.Bound, w string) bool { return strings.HasPrefix(w, b.Name+"://"+b.Host+":") })
+	})
+}
+
 // serves checks that clients of a listener reach the broker, and are told this listener's address.
 func (r *runningBroker) serves(listener string) {
 	r.Helper()
@@ -125,7 +138,7 @@ func TestListenersChangeWhileTheBrokerRuns(t *testing.T) {
 	r := startWithSockets(t, map[string]string{
 		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,EXTRA:PLAINTEXT,OTHER:PLAINTEXT,USERS:SASL_PLAINTEXT", "password.encoder.secret": "secret",
 	})
-	r.alter("", "listeners="+r.first+",EXTRA://127.0.0.1:0")
+	r.change("listeners=" + r.first + ",EXTRA://127.0.0.1:0")
 	extra := r.address("EXTRA")
 	r.serves("EXTRA")
 	r.serves("PLAINTEXT")
@@ -136,7 +149,7 @@ func TestListenersChangeWhileTheBrokerRuns(t *testing.T) {
 
 	// The port is taken by the broker's own listener, which makes room. Then it is taken by another program.
 	_, port, _ := net.SplitHostPort(extra)
-	r.alter("", "listeners="+r.first+",EXTRA://0.0.0.0:"+port, "advertised.listeners="+r.first+",EXTRA://127.0.0.1:"+port)
+	r.change("listeners="+r.first+",EXTRA://0.0.0.0:"+port, "advertised.listeners="+r.first+",EXTRA://127.0.0.1:"+port)
 	r.serves("EXTRA")
 	other, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -151,7 +164,7 @@ func TestListenersChangeWhileTheBrokerRuns(t *testing.T) {
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,EXTRA:SSL")
 
 	// A listener with SASL replaces the other one.
-	r.alter("", "advertised.listeners="+r.first+",USERS://127.0.0.1:0", "listeners="+r.first+",USERS://127.0.0.1:0", "listener.name.users.sasl.enabled.mechanisms=SCRAM-SHA-256",
+	r.change("advertised.listeners="+r.first+",USERS://127.0.0.1:0", "listeners="+r.first+",USERS://127.0.0.1:0", "listener.name.users.sasl.enabled.mechanisms=SCRAM-SHA-256",
 		"listener.name.users.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;")
 	r.closed(extra)
 	if r.address("EXTRA") != "" || r.Parts().Authentication.Mechanisms("USERS") == nil {
@@ -178,7 +191,7 @@ func TestFailedRegistrationOfListenersIsRetried(t *testing.T) {
 		}
 	}
 	permit(zkproto.PermAll &^ zkproto.PermWrite)
-	r.alter("", "listeners="+r.first+",EXTRA://127.0.0.1:0")
+	r.change("listeners=" + r.first + ",EXTRA://127.0.0.1:0")
 	poll.Within(30*time.Second).Until(r, "the refusal", func() bool { return r.log.Contains("update the registration of broker 1") })
 	permit(zkproto.PermAll)
 	poll.Within(30*time.Second).Until(r, "the registration of both endpoints", func() bool {
@@ -192,7 +205,7 @@ func TestFailedChangeReopensReplacedListener(t *testing.T) {
 	r := startWithSockets(t, map[string]string{
 		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,OLD:PLAINTEXT,NEW:PLAINTEXT,BLOCKED:PLAINTEXT",
 	})
-	r.alter("", "listeners="+r.first+",OLD://127.0.0.1:0")
+	r.change("listeners=" + r.first + ",OLD://127.0.0.1:0")
 	r.serves("OLD")
 	other, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -237,8 +250,8 @@ func TestListenerReturnsWithOtherSASLSettings(t *testing.T) {
 		}
 	}
 	expect("old", true)
-	r.alter("", "listeners="+r.first)
-	r.alter("", "listeners="+r.first+",TOKENS://127.0.0.1:0", accepts("new"))
+	r.change("listeners=" + r.first)
+	r.change("listeners="+r.first+",TOKENS://127.0.0.1:0", accepts("new"))
 	expect("new", true)
 	expect("old", false)
 }
