@@ -2,8 +2,8 @@
 # Runs Go tests within a part of scripts/test, and records their results.
 
 # run_tests FOLDER ARG... runs go test in a folder, and writes its events to the file $results/events. It shows each
-# failure at once. The time limit is long, because no test may depend on the speed of the machine. go test does not
-# run go vet, because the part "checks" runs it on everything.
+# failure at once. The time limit is long, because no test may depend on the speed of the machine, and the unit tests
+# get only the time that other parts leave. go test does not run go vet, because the part "checks" runs it on everything.
 run_tests() {
   local folder=$1 status=0 command="go test"
   shift
@@ -11,7 +11,7 @@ run_tests() {
   [[ " $* " != *" -race "* ]] || command+=" -race"
   # tee writes to its files in their order, so the messages of a test are in the first one before its failure is shown.
   # It outlives a SIGINT and its readers, so that go can clean up.
-  go -C "$folder" test -json -vet=off -timeout 40m "$@" |
+  go -C "$folder" test -json -vet=off -timeout 80m "$@" |
     tee -i -p "$results/events" >(show_failed_tests "$folder" "$command") |
     "$gotestsum" --format pkgname --format-hide-empty-pkg --hide-summary skipped --raw-command -- cat || status=1
   tests_that pass >>"$results/passed"
