@@ -109,6 +109,7 @@ var layers = []string{
 	"storage",
 	"storage/cleaner storage/commitlog/commitlogtest storage/damagetest storage/remote/bucket/buckettest storage/remote/objects",
 	"storage/commitlog storage/remote/bucket storage/vfs/vfstest",
+	"storage/journal",
 	"storage/producerstate storage/remote storage/vfs",
 
 	"security/authn",
