@@ -26,7 +26,7 @@ const (
 
 // TestGapsOfElections has scripts like those of TestLostDisks. In the end, no offset may have been acknowledged twice.
 func TestGapsOfElections(t *testing.T) {
-	runLostDisks(t, map[string]func(c *lostDisks){
+	runLostDisks(t, notDurable, map[string]func(c *lostDisks){
 		"kill -9 and clean stops leave no gap": func(c *lostDisks) {
 			for _, n := range c.Nodes {
 				c.kill(n)
@@ -203,7 +203,7 @@ func TestGapsOfElections(t *testing.T) {
 
 // TestDepartedReplicas shows when a broker that has moved with its volume does not wait for an absent replica.
 func TestDepartedReplicas(t *testing.T) {
-	runLostDisks(t, map[string]func(c *lostDisks){
+	runLostDisks(t, nil, map[string]func(c *lostDisks){
 		"it has stopped before the last records": func(c *lostDisks) {
 			c.writeOnBroker1Alone()
 			for range 2 {

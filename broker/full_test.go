@@ -129,7 +129,7 @@ func TestPowerFailureWithAFullDisk(t *testing.T) {
 			properties := map[string]string{"log.dirs": "/a", "gracchus.log.reserve.bytes": "1048576"}
 			b := h.Start(t, properties)
 			c := h.Client(t, kgo.RecordRetries(0), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.DisableIdempotentWrite())
-			simulator.CreateTopic(t, c, "t", 1, nil)
+			simulator.CreateTopic(t, c, "t", 1, notDurable)
 			simulator.CreateTopic(t, c, "doomed", 1, map[string]string{"flush.messages": "1"})
 			simulator.Produce(t, c, "t", 1, "before")
 			log, _ := b.Parts().Store.Log(protocol.TopicPartition{Topic: "t"})

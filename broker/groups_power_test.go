@@ -32,7 +32,8 @@ type groupSite struct {
 
 func startGroupSite(t *testing.T, brokers int) *groupSite {
 	c := simulator.Start(t, simulator.Brokers(brokers), simulator.Topic("t", 1), simulator.Property("offsets.topic.num.partitions", "1"),
-		simulator.Property("group.initial.rebalance.delay.ms", "0"), simulator.Property("metrics.listener", "off"))
+		simulator.Property("group.initial.rebalance.delay.ms", "0"), simulator.Property("metrics.listener", "off"),
+		simulator.Property("gracchus.durable", "false"))
 	s := &groupSite{Cluster: c, t: t, client: c.Client(kgo.DefaultProduceTopic("t"), kgo.MetadataMinAge(50*time.Millisecond))}
 	findCoordinator(t, s.client, "g")
 	return s

@@ -11,13 +11,16 @@ import (
 )
 
 // The reports are in the embedded ZooKeeper here, which loses its power too.
+// notDurable is the setting, for a topic or a broker, with which a power failure takes acknowledged records.
+var notDurable = map[string]string{"gracchus.durable": "false"}
+
 func TestReportsOfLossesSurviveFurtherPowerFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(1, 1))
 		h := simulator.NewHost()
 		b := h.Start(t, nil)
 		c := h.Client(t)
-		simulator.CreateTopic(t, c, "t", 1, nil)
+		simulator.CreateTopic(t, c, "t", 1, notDurable)
 		const failures = 10
 		for range failures {
 			simulator.Produce(t, c, "t", 1, "a", "b")

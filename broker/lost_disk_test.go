@@ -3,6 +3,7 @@ package broker_test
 import (
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -22,7 +23,7 @@ const waitLimit = 20 * time.Second
 // TestLostDisks has a script for each rule of elections that needs whole brokers. Each begins with ten records in
 // partition 0, which broker 1 leads. In the end all brokers start, and must have all records that no damage has destroyed.
 func TestLostDisks(t *testing.T) {
-	runLostDisks(t, map[string]func(c *lostDisks){
+	runLostDisks(t, nil, map[string]func(c *lostDisks){
 		"the last replica returns with an empty disk": func(c *lostDisks) {
 			c.stopInOrder(3, 2, 1)
 			c.wipe(c.Nodes[0], "/a")
@@ -48,15 +49,6 @@ func TestLostDisks(t *testing.T) {
 			c.setMinInSync(1)
 			c.awaitELR()
 		},
-		"a checkpoint proves the loss without a reboot": func(c *lostDisks) {
-			c.stopInOrder(3, 2)
-			time.Sleep(time.Second) // less than the interval of checkpoints
-			c.kill(c.Nodes[0])
-			c.shorten(c.Nodes[0], 0.5)
-			c.Nodes[0].Boots--
-			c.startInOrder(1)
-			c.awaitWait(false, 2, 3)
-		},
 		"kill -9 and a clean restart wait for nothing": func(c *lostDisks) {
 			c.stopInOrder(3, 2)
 			c.kill(c.Nodes[0])
@@ -77,18 +69,6 @@ func TestLostDisks(t *testing.T) {
 			c.kill(c.Nodes[1])
 			c.startInOrder(2)
 			c.awaitLeader(2)
-		},
-		"the wait after a reboot ends by itself": func(c *lostDisks) {
-			for _, b := range c.Nodes {
-				c.kill(b)
-				c.shorten(b, 1)
-			}
-			c.startInOrder(1, 2)
-			c.awaitWait(true, 3)
-			time.Sleep(waitLimit / 2)
-			c.awaitWait(true, 3)
-			time.Sleep(waitLimit / 2)
-			c.awaitLeader(1)
 		},
 		"an evicted replica has what the others have lost": func(c *lostDisks) {
 			c.kill(c.Nodes[2])
@@ -174,12 +154,53 @@ func TestLostDisks(t *testing.T) {
 	})
 }
 
-func runLostDisks(t *testing.T, scripts map[string]func(c *lostDisks)) {
+// TestLostEnds has the scripts in which a journal would bring the end of a log back, or would shorten the wait.
+func TestLostEnds(t *testing.T) {
+	runLostDisks(t, notDurable, map[string]func(c *lostDisks){
+		"a checkpoint proves the loss without a reboot": func(c *lostDisks) {
+			c.stopInOrder(3, 2)
+			time.Sleep(time.Second) // less than the interval of checkpoints
+			c.kill(c.Nodes[0])
+			c.shorten(c.Nodes[0], 0.5)
+			c.Nodes[0].Boots--
+			c.startInOrder(1)
+			c.awaitWait(false, 2, 3)
+		},
+		"the wait after a reboot ends by itself": func(c *lostDisks) {
+			for _, b := range c.Nodes {
+				c.kill(b)
+				c.shorten(b, 1)
+			}
+			c.startInOrder(1, 2)
+			c.awaitWait(true, 3)
+			time.Sleep(waitLimit / 2)
+			c.awaitWait(true, 3)
+			time.Sleep(waitLimit / 2)
+			c.awaitLeader(1)
+		},
+		"a leader whose election has left a gap overrules": func(c *lostDisks) {
+			time.Sleep(10 * time.Second) // for a checkpoint of the high watermarks
+			for _, b := range c.Nodes {
+				c.kill(b)
+			}
+			c.shorten(c.Nodes[0], 0.5)
+			c.startInOrder(1)
+			time.Sleep(waitLimit)
+			c.awaitLeader(1) // its gap is not committed, because it is alone
+			c.acknowledged = c.acknowledged[:5]
+			c.startInOrder(2)
+			c.awaitAside(2, 5, 9)
+		},
+	})
+}
+
+// runLostDisks runs scripts on brokers with these further properties.
+func runLostDisks(t *testing.T, properties map[string]string, scripts map[string]func(c *lostDisks)) {
 	for name, script := range scripts {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				c := newLostDisks(t)
+				c := newLostDisks(t, 1, slog.New(slog.DiscardHandler), properties)
 				script(c)
 				c.finish()
 			})
@@ -193,15 +214,12 @@ type lostDisks struct {
 	client *simulator.Wire
 }
 
-func newLostDisks(t *testing.T) *lostDisks {
-	return newSeededLostDisks(t, 1, slog.New(slog.DiscardHandler))
-}
-
-func newSeededLostDisks(t *testing.T, seed uint64, logger *slog.Logger) *lostDisks {
+func newLostDisks(t *testing.T, seed uint64, logger *slog.Logger, further map[string]string) *lostDisks {
 	properties := map[string]string{
 		"min.insync.replicas": "2", "offsets.topic.num.partitions": "3", "offsets.topic.replication.factor": "3",
 		"gracchus.leader.election.wait.ms": fmt.Sprint(waitLimit.Milliseconds()),
 	}
+	maps.Copy(properties, further)
 	c := &lostDisks{damagedCluster: newDamagedCluster(t, seed, logger, properties)}
 	c.client = c.NewWire()
 	c.AwaitSettled()

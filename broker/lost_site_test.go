@@ -18,16 +18,47 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// TestSiteComesBackInBubble cuts the power of three brokers and ZooKeeper under load. One broker stays away: each in turn, so also
+// TestSiteComesBackInBubble cuts the power of three brokers that are not durable. One broker stays away: each in turn, so also
 // the controller. All partitions and groups must serve after one limit, although leaders and the controller change meanwhile.
 // If the third broker returns during the wait, the wait ends, and its records survive.
 func TestSiteComesBackInBubble(t *testing.T) { simulator.EachSeed(t, 6, 24, loseSite) }
 
 func loseSite(t *testing.T, seed uint64, logger *slog.Logger) {
-	c := newSeededLostDisks(t, seed, logger)
+	c := newLostDisks(t, seed, logger, notDurable)
 	absent := c.Nodes[seed%3]
 	present := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *simulator.Node) bool { return n == absent })
 	returnsInTime := seed/3%4 == 3
+	c.losePowerUnderLoad(present)
+	time.Sleep(waitLimit / 2)
+	c.wantNoLeaders(present)
+	if seed%2 == 0 {
+		c.replaceController(present[0])
+	}
+	if returnsInTime {
+		c.start(absent)
+		c.Within(waitLimit/4, "all serve", c.allServe)
+	} else {
+		c.giveUpRecordsOf(absent, present)
+		c.Within(waitLimit/2+electionTime, "all serve", c.allServe)
+	}
+	c.finish()
+}
+
+// With the defaults, the other two serve at once, and have all records.
+func TestDurableSiteComesBackInBubble(t *testing.T) {
+	simulator.EachSeed(t, 3, 9, func(t *testing.T, seed uint64, logger *slog.Logger) {
+		c := newLostDisks(t, seed, logger, nil)
+		absent := int(seed % 3)
+		c.losePowerUnderLoad(slices.Delete(slices.Clone(c.Nodes), absent, absent+1))
+		c.Within(10*time.Second, "all serve", c.allServe)
+		clear(c.destroyed) // these records are only missing in the segments
+		c.wantLosses()
+		c.finish()
+	})
+}
+
+// losePowerUnderLoad cuts the power of all brokers and ZooKeeper, and returns when two brokers run again.
+func (c *lostDisks) losePowerUnderLoad(present []*simulator.Node) {
 	c.Within(electionTime, "the groups commit", c.allGroupsCommit)
 	for p := range int32(len(groupOfPartition)) {
 		c.Watched = append(c.Watched, protocol.TopicPartition{Topic: "__consumer_offsets", Partition: p})
@@ -59,19 +90,6 @@ func loseSite(t *testing.T, seed uint64, logger *slog.Logger) {
 		c.start(n)
 	}
 	c.Within(simulator.StartLimit, "two brokers run", func() bool { return c.Runs(present[0].ID) && c.Runs(present[1].ID) })
-	time.Sleep(waitLimit / 2)
-	c.wantNoLeaders(present)
-	if seed%2 == 0 {
-		c.replaceController(present[0])
-	}
-	if returnsInTime {
-		c.start(absent)
-		c.Within(waitLimit/4, "all serve", c.allServe)
-	} else {
-		c.giveUpRecordsOf(absent, present)
-		c.Within(waitLimit/2+electionTime, "all serve", c.allServe)
-	}
-	c.finish()
 }
 
 func (c *lostDisks) wantNoLeaders(nodes []*simulator.Node) {

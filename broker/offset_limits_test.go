@@ -13,8 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A log's first record is neither acknowledged nor committed before the disk has its offset limit.
-func TestRecordsWaitForTheOffsetLimit(t *testing.T) {
+// A record is neither acknowledged nor committed before the disk has it. In a topic that is not durable, the disk must have the offset limit.
+func TestRecordsWaitForTheDisk(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		replicas []int32
@@ -27,21 +27,25 @@ func TestRecordsWaitForTheOffsetLimit(t *testing.T) {
 		{"leader, acks=all", []int32{1, 2}, 1, kgo.AllISRAcks()},
 		{"follower", []int32{1, 2}, 2, kgo.AllISRAcks()},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) { hangOffsetLimits(t, c.replicas, c.hangs, c.acks) })
-		})
+		for durable, file := range map[string]string{"true": "gracchus-journal", "false": "gracchus-offset-limits"} {
+			t.Run(c.name+", durable="+durable, func(t *testing.T) {
+				t.Parallel()
+				synctest.Test(t, func(t *testing.T) { hangSyncs(t, c.replicas, c.hangs, c.acks, durable, file) })
+			})
+		}
 	}
 }
 
-func hangOffsetLimits(t *testing.T, replicas []int32, hangs int32, acks kgo.Acks) {
+func hangSyncs(t *testing.T, replicas []int32, hangs int32, acks kgo.Acks, durable, file string) {
 	z := simulator.NewHostZooKeeper(t, simulator.NewHost())
 	z.Start()
 	defer z.Stop()
 	hosts, brokers := map[int32]*simulator.Host{}, map[int32]*simulator.Broker{}
 	for _, id := range replicas {
 		hosts[id] = z.Host.Neighbour()
-		brokers[id] = hosts[id].Start(t, simulator.MemberProperties(int(id)))
+		properties := simulator.MemberProperties(int(id))
+		properties["gracchus.durable"] = durable
+		brokers[id] = hosts[id].Start(t, properties)
 		defer simulator.Stop(t, brokers[id])
 	}
 	time.Sleep(time.Second) // the brokers know each other
@@ -52,7 +56,7 @@ func hangOffsetLimits(t *testing.T, replicas []int32, hangs int32, acks kgo.Acks
 
 	resume := make(chan struct{})
 	hang := func(name string) {
-		if strings.Contains(name, "gracchus-offset-limits") {
+		if strings.Contains(name, file) {
 			<-resume
 		}
 	}

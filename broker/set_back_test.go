@@ -71,19 +71,6 @@ func TestSetBack(t *testing.T) {
 			c.startInOrder(2)
 			c.awaitAside(2, 100, 499)
 		},
-		"a leader whose election has left a gap overrules": func(c *lostDisks) {
-			time.Sleep(10 * time.Second) // for a checkpoint of the high watermarks
-			for _, b := range c.Nodes {
-				c.kill(b)
-			}
-			c.shorten(c.Nodes[0], 0.5)
-			c.startInOrder(1)
-			time.Sleep(waitLimit)
-			c.awaitLeader(1) // its gap is not committed, because it is alone
-			c.acknowledged = c.acknowledged[:5]
-			c.startInOrder(2)
-			c.awaitAside(2, 5, 9)
-		},
 	}
 	for name, end := range map[string]func(*lostDisks, *simulator.Node){"clean stop": (*lostDisks).stop, "crash": (*lostDisks).kill} {
 		scripts["the generation shows a copy of a running broker after its "+name] = func(c *lostDisks) {
@@ -126,7 +113,7 @@ func TestSetBack(t *testing.T) {
 			c.awaitOutdated(2, 3)
 		}
 	}
-	runLostDisks(t, scripts)
+	runLostDisks(t, nil, scripts)
 }
 
 // setBackTo100 ends broker 1 at 100 records, and copies its disk. At 500 records it stops all brokers, broker 1 last, and puts that

@@ -46,7 +46,8 @@ func withLossyTxns(t *testing.T, flushed []string, test func(*lossyTxns)) {
 }
 
 func startLossyTxns(t *testing.T, brokers, version int, flushed []string) *lossyTxns {
-	c := simulator.Start(t, simulator.Brokers(brokers), simulator.Property("transaction.state.log.num.partitions", "1"))
+	c := simulator.Start(t, simulator.Brokers(brokers), simulator.Property("transaction.state.log.num.partitions", "1"),
+		simulator.Property("gracchus.durable", "false"))
 	x := &lossyTxns{Cluster: c, t: t, client: simulator.NewTxnClient(c, "till", "readers")}
 	x.client.Version2 = version == 2
 	for _, topic := range []string{"t", "u"} {

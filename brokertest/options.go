@@ -109,6 +109,8 @@ func (o *options) settings(id int, dir string, ports map[string]int, certificate
 		"metrics.listener":  "off",
 		// A test needs no reserve of disk space.
 		"gracchus.log.reserve.bytes": "0",
+		// Nor must its records survive a power failure.
+		"gracchus.durable": "false",
 		// Brokers stop without waiting for each other.
 		"controlled.shutdown.retry.backoff.ms": "20",
 		"gracchus.shutdown.linger.ms":          "0",

@@ -100,7 +100,7 @@ func losePower(t *testing.T, c *simulator.Cluster) {
 
 func TestResetOffsetsAcrossAGap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := useBroker(t)
+		c := useBroker(t, "gracchus.durable=false")
 		succeed(t, "", "topic", "create", "t", "--partitions", "1")
 		succeed(t, "a\nb\n", "produce", "t")
 		if err := logOf(t, c, "t").Flusher.Sync(2); err != nil {
@@ -135,7 +135,7 @@ func TestResetOffsetsAcrossAGap(t *testing.T) {
 
 func TestGapIsNoDeadLetter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := useBroker(t)
+		c := useBroker(t, "gracchus.durable=false")
 		succeed(t, "", "topic", "create", "t", "--partitions", "1")
 		succeed(t, "a\n", "produce", "t")
 		losePower(t, c)

@@ -53,7 +53,7 @@ func doctorFinds(t *testing.T, check diagnose.Check, args ...string) (found []di
 func TestPowerFailureIsReportedUntilItIsAcknowledged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := useCluster(t, simulator.Brokers(3))
-		succeedLine(t, "", "topic create orders --partitions 1 --replication-factor 3")
+		succeedLine(t, "", "topic create orders --partitions 1 --replication-factor 3 --config gracchus.durable=false")
 		succeedLine(t, "a\nb\n", "produce orders")
 		wantParts(t, succeedLine(t, "", "cluster losses").err, "No loss is reported.")
 		for _, n := range c.Nodes {

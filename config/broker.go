@@ -131,6 +131,7 @@ type Storage struct {
 	StartCheckpointInterval    time.Duration // log.flush.start.offset.checkpoint.interval.ms
 	HWCheckpointInterval       time.Duration // replica.high.watermark.checkpoint.interval.ms
 	ReserveBytes               int64         // gracchus.log.reserve.bytes: space reserved in each directory for a full disk; 0 means none
+	JournalBytes               int64         // gracchus.log.journal.bytes
 	// StallTimeout is gracchus.log.dir.stall.timeout.ms. If a directory completes no write for this
 	// long, other brokers take over its partitions. 0 means never.
 	StallTimeout time.Duration

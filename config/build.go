@@ -193,6 +193,7 @@ func storageOf(v values) Storage {
 		StartCheckpointInterval:    v.millis("log.flush.start.offset.checkpoint.interval.ms"),
 		HWCheckpointInterval:       v.millis("replica.high.watermark.checkpoint.interval.ms"),
 		ReserveBytes:               v.int64("gracchus.log.reserve.bytes"),
+		JournalBytes:               v.int64("gracchus.log.journal.bytes"),
 		StallTimeout:               v.millis("gracchus.log.dir.stall.timeout.ms"),
 		MaxOpenFiles:               int(v.int32("gracchus.log.max.open.files")),
 	}

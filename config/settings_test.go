@@ -109,7 +109,7 @@ func defaultTopic(t *testing.T) *Topic {
 func TestDefaultTopic(t *testing.T) {
 	want := &Topic{
 		SegmentBytes: 1 << 30, SegmentMS: 7 * 24 * hourMS, SegmentIndexBytes: 10 << 20, IndexIntervalBytes: 4096, FileDeleteDelayMS: minuteMS,
-		RetentionMS: 7 * 24 * hourMS, RetentionBytes: -1, Delete: true, FlushMessages: math.MaxInt64, FlushMS: math.MaxInt64,
+		RetentionMS: 7 * 24 * hourMS, RetentionBytes: -1, Delete: true, Durable: true, FlushMessages: math.MaxInt64, FlushMS: math.MaxInt64,
 		MaxMessageBytes: 1<<20 + 12, CompressionType: "producer", CompressionGzipLevel: -1, CompressionLZ4Level: 9, CompressionZstdLevel: 3,
 		TimestampBeforeMaxMS: math.MaxInt64, TimestampAfterMaxMS: math.MaxInt64, MinInsyncReplicas: 1, DeleteRetentionMS: 24 * hourMS,
 		MaxCompactionLagMS: math.MaxInt64, MinCleanableDirtyRatio: 0.5, DownConversion: true, LocalRetentionMS: 7 * 24 * hourMS, LocalRetentionBytes: -1,

@@ -44,6 +44,12 @@ var ownProperties = []property{
 	{name: "gracchus.log.reserve.bytes", kind: kindLong, value: "16777216", valid: atLeast(0), own: true,
 		doc: "Each log directory reserves this many bytes in a file, so that the broker can still write its own state " +
 			"when the disk is full. 0 reserves nothing."},
+	{name: "gracchus.durable", kind: kindBool, value: "true", mode: clusterWide, own: true,
+		doc: "If this is true, each replica has a record on its disk before it acknowledges the record. " +
+			"With false, a power failure can take acknowledged records, as in Kafka, unless flush.messages is 1."},
+	{name: "gracchus.log.journal.bytes", kind: kindLong, value: "268435456", valid: atLeast(65536), own: true,
+		doc: "The journal of each log directory grows to this many bytes, but not beyond a 16th of its disk. " +
+			"With a larger one, the broker syncs the files of each partition less often."},
 	{name: "gracchus.log.dir.stall.timeout.ms", kind: kindLong, value: "30000", valid: atLeast(0), own: true,
 		doc: "If a log directory completes no write for this many milliseconds, other in-sync replicas lead its " +
 			"partitions until it completes writes again. With 0 the partitions keep their leaders."},

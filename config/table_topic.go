@@ -6,6 +6,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/config/targettopic"
 )
 
 // topicProperties are the properties that can be set for a topic, in the order in which Kafka checks them.
@@ -67,6 +68,7 @@ var topicProperties = []property{
 		doc: "If this is true, share groups can write their dead letters to this topic. " +
 			"The broker then syncs it before each acknowledgement, whatever its flush.messages says."},
 	{name: maxDecompressedMessage, kind: kindInt, valid: between(1, 2147483639), broker: maxDecompressedMessage, internal: true},
+	{name: targettopic.Durable, kind: kindBool, broker: targettopic.Durable, internal: true, own: true},
 	{name: copyLagMS, kind: kindLong, value: "0", valid: atLeast(-1), status: noEffect, internal: true,
 		doc: "This delays the upload of a segment to tiered storage until its records are this many milliseconds old."},
 	{name: copyLagBytes, kind: kindLong, value: "-1", valid: atLeast(-1), status: noEffect, internal: true,

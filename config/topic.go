@@ -45,6 +45,7 @@ type Topic struct {
 	// DeadLetters is errors.deadletterqueue.group.enable: share groups may write their dead letters to this topic.
 	DeadLetters bool
 
+	Durable       bool  // gracchus.durable; see IsDurable
 	FlushMessages int64 // fsync after this number of records; 1 means before each acknowledgement
 	FlushMS       int64 // fsync at the latest this long after an append
 
@@ -89,3 +90,6 @@ type Topic struct {
 // Milliseconds converts a time of a Topic to a duration. 2⁶³−1 and other times that a duration
 // cannot hold become the longest duration, 292 years.
 func Milliseconds(ms int64) time.Duration { return duration(ms, time.Millisecond) }
+
+// IsDurable reports whether each replica has a record on its disk before it acknowledges the record.
+func (t *Topic) IsDurable() bool { return t.Durable || t.FlushMessages <= 1 }

@@ -7,6 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/config/targettopic"
 )
 
 // Topic returns the configuration of a topic with these overrides, from /config/topics/<name>. The values were checked when they
@@ -63,6 +64,7 @@ func topicFrom(broker values, mirrors, overrides map[string]string) *Topic {
 		LocalRetentionMS:          localLimit(v, "retention.ms"),
 		LocalRetentionBytes:       localLimit(v, "retention.bytes"),
 		DeadLetters:               v.bool(groupconfig.TopicEnable),
+		Durable:                   v.bool(targettopic.Durable),
 		FlushMessages:             v.int64("flush.messages"),
 		FlushMS:                   v.int64("flush.ms"),
 		MaxMessageBytes:           v.int32("max.message.bytes"),

@@ -89,6 +89,7 @@ func TestOnReplicas(t *testing.T) {
 		is(t, "heartbeat", c.Heartbeat(&HeartbeatRequest{Group: g, MemberID: j.MemberID, Generation: j.Generation}), nil)
 		is(t, "leave", c.Leave(g, []LeavingMember{{MemberID: j.MemberID}}), nil)
 		is(t, "delete", c.DeleteGroup(g), nil)
+		synctest.Wait() // the response does not wait for the tombstones
 		role(2, 3)
 		role(1, 4)
 		if list, err := c.List(); err != nil || len(list) != 0 {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -22,14 +21,14 @@ type AppendResult struct {
 	AppendTimeMS int64
 	LogStart     int64
 	Duplicate    bool // the batch was already in the log
-	NeedsCover   bool // with DefersCover: the batch came before its offset limit, so acks=1 must wait with NotifyCovered
+	NeedsCover   bool // with DefersCover: the batch is not covered yet, so acks=1 must wait with NotifyCovered
 	// For acks=all, the caller passes LeaderEpoch and LastOffset+1 to NotifyAt, which reports when the batch is committed.
 	LeaderEpoch int32
 }
 
 // Append appends one batch. Before Produce 3, records is a message set, which is converted to
 // one batch. Append may change records in place and does not keep them. When it returns, the
-// batch is in the log and, with acks=1 and flush.messages=1, on the disk. For acks=all, wait
+// batch is in the log. With acks=1 it is also covered, unless req.DefersCover is set. For acks=all, wait
 // with NotifyAt afterwards. A message set without a complete message changes nothing, and its
 // offsets are −1, as in Kafka.
 //
@@ -86,7 +85,7 @@ func (p *Partition) append(records []byte, req AppendRequest) (AppendResult, err
 		}
 		defer disk.EndAppend(len(b))
 	}
-	return p.appendValidated(b, appendTime, cfg, req)
+	return p.appendValidated(b, appendTime, req)
 }
 
 // diskRefusal returns the error for a batch that the disk refuses for now. If a mirror has also made the topic read-only, the
@@ -99,7 +98,7 @@ func (s *roleState) diskRefusal(log *commitlog.Log, b record.Batch, diskErr erro
 }
 
 // appendValidated writes a batch that has passed validation, wakes the waiting requests, and applies flush.messages.
-func (p *Partition) appendValidated(b record.Batch, appendTime int64, cfg *config.Topic, req AppendRequest) (AppendResult, error) {
+func (p *Partition) appendValidated(b record.Batch, appendTime int64, req AppendRequest) (AppendResult, error) {
 	written, err := p.appendUnderLock(b, req)
 	if err != nil {
 		return AppendResult{}, err
@@ -113,10 +112,12 @@ func (p *Partition) appendValidated(b record.Batch, appendTime int64, cfg *confi
 		p.watchers.notify(Appends, req.Wakeups)
 	}
 	// A duplicate waits for the disk, too: the original may not be there yet.
-	if err := p.Committer.flush(written.role, cfg, info.LastOffset+1, req.Acks); err != nil {
+	if err := p.Committer.flush(written.role, info.LastOffset+1, req.Acks); err != nil {
 		return AppendResult{}, err
 	}
-	if written.needsCover && !req.DefersCover {
+	// Other values of acks leave the wait to the high watermark. In a durable topic it would hold up every append of a coordinator.
+	waitsHere := !req.DefersCover && (req.Acks == AcksLeader || !written.role.log.Durability.IsOn())
+	if written.needsCover && waitsHere {
 		if err := p.Committer.awaitCover(written.role, info.LastOffset+1); err != nil {
 			return AppendResult{}, err
 		}
@@ -161,7 +162,7 @@ type writtenBatch struct {
 	info           commitlog.AppendInfo
 	role           *role // at the end of the append
 	watermarkMoved bool
-	needsCover     bool // the offset limit may have held the high watermark back
+	needsCover     bool // the batch was not covered, which may have held the high watermark back
 }
 
 // appendUnderLock appends while the leader epoch cannot change.
@@ -226,21 +227,16 @@ func (req *AppendRequest) write(log commitlog.Writer, b record.Batch, leaderEpoc
 
 // flush applies flush.messages: the log is synced when that many of its records are not on the disk yet.
 // For acks=1, flush syncs the records below upTo itself, before the response. For other values of acks it
-// only requests a background sync, so that many produces share one fsync. With flush.messages=1, a produce with acks=all still
-// waits for that sync, because the high watermark does.
-//
-// cfg is the configuration from before the append. If flush.messages has changed since, the lower value counts. For example,
-// after a change to 1 the high watermark waits for a sync of these records, although cfg asks for none.
-func (c *Committer) flush(r *role, cfg *config.Topic, upTo int64, acks int16) error {
-	log := r.log
-	if log.EndOffset()-log.Flusher.SyncedOffset() < min(cfg.FlushMessages, log.Config().FlushMessages) {
+// only requests a background sync, so that many produces share one fsync.
+func (c *Committer) flush(r *role, upTo int64, acks int16) error {
+	if !r.unsynced() {
 		return nil
 	}
 	if acks != AcksLeader {
 		c.shared.syncer.request(c)
 		return nil
 	}
-	if err := log.Flusher.Sync(upTo); err != nil {
+	if err := r.log.Flusher.Sync(upTo); err != nil {
 		return c.roleState.translateLogError(err)
 	}
 	return c.afterDiskWait(r)

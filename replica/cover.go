@@ -1,15 +1,31 @@
 package replica
 
-// A replica acknowledges only the offsets that are "covered": synced, or below the log's stored limit (commitlog.Limit). The limit is
-// renewed in the background, so nearly all offsets are covered at once. This file has what a leader does for offsets that are not.
+// A replica acknowledges only the offsets that are "covered" (commitlog.Limit). In a durable topic, each append waits for that. In other
+// topics, nearly all offsets are covered at once. This file has what a leader does for offsets that are not covered yet.
 
-// needsCover reports whether the log has records that wait for a higher offset limit.
-func (r *role) needsCover() bool {
-	return r.log.Limit().CoveredEnd() < r.log.EndOffset() && r.log.Limit().IsNeeded()
+// needsCover reports whether the log has records that are not covered.
+func (r *role) needsCover() bool { return r.coveredEnd() < r.log.EndOffset() }
+
+// requestCover covers all records of the log in the background. afterCover follows.
+func (c *Committer) requestCover(r *role) {
+	if r.log.Durability.IsOn() {
+		r.log.Durability.Request()
+	} else {
+		c.shared.syncer.request(c)
+	}
 }
 
-// makeAcknowledgeable does what the log needs before its records are acknowledged: the fsync that flush.messages demands, or
-// else a higher offset limit.
+// afterCover commits the records that have just been covered, and completes the produces that have waited for that. woken is as in
+// announce.
+func (c *Committer) afterCover(woken *Wakeups) {
+	if r, moved := c.advance(); moved {
+		c.announce(r, Commits, woken)
+	}
+	c.completeCoveredProduces()
+}
+
+// makeAcknowledgeable does what the log needs before its records are acknowledged: it runs the fsync that flush.messages
+// demands, or else waits until they are covered.
 func (r *role) makeAcknowledgeable() error {
 	if r.unsynced() {
 		return r.log.Flusher.Sync(r.log.EndOffset())
@@ -29,23 +45,17 @@ func (c *Committer) awaitCover(r *role, upTo int64) error {
 func (c *Committer) NotifyCovered(offset int64, epoch int32, notify func(error)) (cancel func() bool, done bool) {
 	cancel, done = c.await(&c.uncovered, (*role).coveredEnd, offset, epoch, notify)
 	if done {
-		c.updateHighWatermark() // now, because the syncer may do it only after the producer's next request
-	} else {
-		c.shared.syncer.request(c) // the limit may have been lowered after the append, as for an idle log
+		c.updateHighWatermark() // now, because afterCover may do it only after the producer's next request
+	} else if r := c.roleState.Load(); r.leads() {
+		c.requestCover(r) // the limit may have been lowered after the append, as for an idle log
 	}
 	return cancel, done
 }
 
-// coveredEnd returns the offset below which a leader may acknowledge records. With flush.messages=1, an append with acks=1 has
-// waited for the sync itself.
-func (r *role) coveredEnd() int64 {
-	if !r.log.Limit().IsNeeded() {
-		return r.log.EndOffset()
-	}
-	return r.log.Limit().CoveredEnd()
-}
+// coveredEnd returns the offset below which this replica may acknowledge records.
+func (r *role) coveredEnd() int64 { return r.log.Limit().CoveredEnd() }
 
-// completeCoveredProduces completes the produces with acks=1 that have waited for the offset limit.
+// completeCoveredProduces completes the produces with acks=1 whose records are covered.
 func (c *Committer) completeCoveredProduces() {
 	covered := func(w *waiter) bool {
 		r := c.roleState.Load()

@@ -65,6 +65,7 @@ func (d doubts) describe(log *commitlog.Log) logend.Log {
 		Committed:   max(committedHere, log.LostBelow()),
 		Limit:       max(evidence.Limit, log.LostBelow()),
 		AfterReboot: evidence.AfterReboot,
+		WasDurable:  evidence.WasDurable && log.LostBelow() == 0,
 	}
 	for epoch, offset := range log.Metadata.EpochsBelow(end, logend.MaxEpochs) {
 		described.Epochs = append(described.Epochs, logend.EpochStart{Epoch: epoch, Offset: offset})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,8 +19,8 @@ import (
 // This file applies the leader's fetch responses to a follower's logs.
 
 // apply applies f.response to each partition. Afterwards it does the work that the partitions have queued: it syncs logs
-// (f.unsynced), saves log start offsets (f.startMoved), resets logs (f.outOfRange), and objects to truncations (f.objections). A sync
-// that flush.messages requires must come before the next request, because that request acknowledges the records.
+// (f.unsynced), saves log start offsets (f.startMoved), resets logs (f.outOfRange), and objects to truncations (f.objections). The sync
+// must come before the next request, because that request acknowledges the records.
 func (f *fetcher) apply(ctx context.Context) error {
 	f.objections = nil // a failed connection may have left some
 	for i := range f.response.Topics {
@@ -75,7 +76,7 @@ func (f *fetcher) applyData(fp *fetchedPartition, resp *kmsg.FetchResponseTopicP
 	}
 	fp.isOverruled = false                          // the leader has accepted the fetch, so the follower may object again
 	lagBefore := fp.partition.replicator.lag.Load() // how many committed records the log lacked before this response
-	if record.AnyWantsSync(resp.RecordBatches, fp.partition.internal) {
+	if !fp.role.log.Durability.IsOn() && record.AnyWantsSync(resp.RecordBatches, fp.partition.internal) {
 		fp.wantsSync = true
 	}
 	if err := f.appendRecords(fp, resp); err != nil {
@@ -195,13 +196,18 @@ func (f *fetcher) saveStarts() {
 	f.startMoved = f.startMoved[:0]
 }
 
-// sync runs the fsyncs that flush.messages requires, and waits for the offset limits (cover.go), for several partitions in parallel.
+// sync waits until the new records may be acknowledged. The journal has begun to sync those of durable topics, so their waits
+// overlap by themselves. The others get goroutines.
 func (f *fetcher) sync() {
 	if len(f.unsynced) == 0 {
 		return
 	}
 	errs := make([]error, len(f.unsynced))
-	async.ForEach(len(f.unsynced), f.pool.sizes.Workers, func(i int) {
+	workers := 1
+	if slices.ContainsFunc(f.unsynced, func(fp *fetchedPartition) bool { return !fp.role.log.Durability.IsOn() }) {
+		workers = f.pool.sizes.Workers
+	}
+	async.ForEach(len(f.unsynced), workers, func(i int) {
 		errs[i] = f.unsynced[i].makeAcknowledgeable()
 	})
 	for i, fp := range f.unsynced {

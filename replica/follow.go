@@ -140,7 +140,7 @@ func (rep *replicator) endDoubt(r *role) bool {
 }
 
 // unsynced reports whether flush.messages requires an fsync before the next fetch reports the
-// log's end.
+// log's end. A durable topic has done more than that.
 func (r *role) unsynced() bool {
-	return r.log.EndOffset()-r.log.Flusher.SyncedOffset() >= r.log.Config().FlushMessages
+	return !r.log.Durability.IsOn() && r.log.EndOffset()-r.log.Flusher.SyncedOffset() >= r.log.Config().FlushMessages
 }

@@ -16,7 +16,7 @@ type Committer struct {
 
 	waiters              waiters      // the produces that wait for the high watermark
 	acks                 leaderAcks   // the produces with acks=1 that wait for the followers, as during a planned change of leader
-	uncovered            waiters      // the produces with acks=1 that wait for the offset limit (cover.go)
+	uncovered            waiters      // the produces with acks=1 that wait until their records are covered (cover.go)
 	syncRequests         atomic.Int32 // the requests for an fsync that are not fulfilled yet; used by syncer
 	awaitingStableOffset atomic.Bool  // a goroutine of awaitStableOffset runs
 	unsettled            bool         // the periodic checks of ISRs and high watermarks include the partition; guarded by roleState.swapMu
@@ -48,7 +48,7 @@ func (c *Committer) advanceLocked(r *role) (moved bool) {
 		return false
 	}
 	if r.needsCover() {
-		c.shared.syncer.request(c)
+		c.requestCover(r)
 	}
 	if !r.enoughInSync() { // below min.insync.replicas, no further records are committed
 		return false
@@ -66,7 +66,7 @@ func (c *Committer) advanceLocked(r *role) (moved bool) {
 // committableEnd returns the offset below which the leader and all followers that count have the records. The members of the ISR
 // count, and so do the replicas that a pending AlterPartition would add, and followers that have caught up and may join.
 func (c *Committer) committableEnd(r *role) int64 {
-	localEnd := r.localEnd()
+	localEnd := r.coveredEnd()
 	if r.followers == nil {
 		return localEnd
 	}
@@ -76,15 +76,6 @@ func (c *Committer) committableEnd(r *role) int64 {
 	defer r.followers.mu.Unlock()
 	mayJoin := func(id int32) bool { return c.shared.admits(r, id) }
 	return highWatermark(localEnd, leaderEnd, r.maximalISR(), r.followers.all, now, c.shared.lagMax, mayJoin)
-}
-
-// localEnd is the end of this leader's log that counts for the high watermark. With
-// flush.messages=1 only synced records count, and otherwise only covered ones (cover.go).
-func (r *role) localEnd() int64 {
-	if r.log.Config().FlushMessages <= 1 {
-		return min(r.log.Flusher.SyncedOffset(), r.log.EndOffset())
-	}
-	return r.log.Limit().CoveredEnd()
 }
 
 // announce tells the waiting produces that the high watermark has moved, and notifies the watchers of the given changes. If the

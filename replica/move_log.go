@@ -84,8 +84,7 @@ func (m *mover) switchToFuture(move *storage.Move) error {
 	if err := move.Complete(); err != nil { // makes the new log durable, and deletes the old one
 		return err
 	}
-	// With flush.messages=1 the high watermark waits until records are durable. Complete has just made them so.
-	p.Committer.updateHighWatermark()
+	p.Committer.afterCover(nil) // Complete has made the records durable
 	return nil
 }
 
@@ -136,9 +135,12 @@ func (s roleSwapper) replaceLogLocked(move *storage.Move) (*role, error) {
 	if !done {
 		return nil, errCannotSwitchYet
 	}
-	if old.Flusher.SyncedOffset() > durableInFuture {
-		// The old log has durable records that are not durable in the future log. With flush.messages, clients may rely on
-		// them.
+	// After a crash, either log may be chosen. So the future log must durably have what is durable in the old one, or is about to be.
+	reliedOn := old.Flusher.SyncedOffset()
+	if old.Durability.IsOn() || old.Durability.UsesJournal() {
+		reliedOn = old.EndOffset()
+	}
+	if reliedOn > durableInFuture {
 		if err := move.Sync(); err != nil {
 			return nil, err
 		}

@@ -83,7 +83,7 @@ func New(cfg Config, store *storage.Store, view *cluster.View) (*Replicas, error
 	r.addRepairParts(cfg)
 	store.Monitor.OnDirFailure(r.Roles.dirFailed)
 	store.Monitor.OnStall(r.Roles.onStallOrRecovery)
-	store.OnFlush(r.flushed)
+	store.OnDurable(r.becameDurable)
 	return r, nil
 }
 
@@ -167,9 +167,14 @@ func (r *Replicas) Stop(context.Context) error {
 	return nil
 }
 
-// flushed updates the high watermark after the store has synced a partition's log because of flush.ms.
-func (r *Replicas) flushed(tp protocol.TopicPartition) {
-	if p := r.table.get(tp); p != nil {
-		p.Committer.updateHighWatermark()
+// becameDurable lets the leaders acknowledge the records that have reached their disk. The waiting fetches come last, so that each
+// gets all these records with one response.
+func (r *Replicas) becameDurable(partitions []protocol.TopicPartition) {
+	var woken Wakeups
+	for _, tp := range partitions {
+		if p := r.table.get(tp); p != nil && p.roleState.Load().leads() {
+			p.Committer.afterCover(&woken)
+		}
 	}
+	woken.Run()
 }

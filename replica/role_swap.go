@@ -73,11 +73,6 @@ func (s roleSwapper) resumeAsLeader(r *role) {
 	s.committer.completeWaiters(r)        // the produces with acks=all
 	s.committer.completeCoveredProduces() // the produces with acks=1 that wait, as during a change of leader
 	s.shared.expected.add(s.roleState, r) // tracks the in-sync followers until their first fetch
-	if r.localEnd() < r.log.EndOffset() {
-		// With flush.messages=1, localEnd is the end of the synced records, and only those can be committed. Request an fsync of the
-		// others, or they would wait for the next append.
-		s.shared.syncer.request(s.committer)
-	}
 }
 
 // resign gives up the leadership in all epochs up to epoch and fails everything that waits for

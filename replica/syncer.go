@@ -16,9 +16,8 @@ const (
 	descriptorsPerStream = 16 // within these bounds, there is one stream for this many file descriptors of the broker
 )
 
-// syncer runs in the background the fsyncs that flush.messages demands of a leader. (A produce with acks=1 syncs the log itself.)
-// With flush.messages=1, the high watermark waits for the fsync, and produces with acks=all wait for the high watermark.
-// The syncer also waits for the offset limit of a log whose records are not covered yet (cover.go).
+// syncer serves the leaders of topics that are not durable. It runs the fsyncs that flush.messages demands in the background. (A produce
+// with acks=1 syncs the log itself.) It also waits for the offset limit of a log whose records are not covered yet (cover.go).
 // A partition is represented by its Committer, which advances the high watermark.
 //
 // If appends arrive during an fsync, the partition is queued again afterwards, and the next fsync covers all of
@@ -113,8 +112,7 @@ func (s *syncer) stream(q *syncQueue) {
 			s.enqueue(p) // do this first, so that another stream can sync while updateHighWatermark completes the produces
 		}
 		if synced {
-			p.updateHighWatermark()
-			p.completeCoveredProduces()
+			p.afterCover(nil)
 		}
 	}
 }

@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"context"
-	"fmt"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -10,7 +8,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/journal"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
@@ -27,9 +27,8 @@ func (w *world) syncedPartitions(n int) (partitions []*Partition) {
 	return partitions
 }
 
-// syncsSegment reports whether c syncs a segment of partition i.
-func syncsSegment(c vfstest.Call, i int) bool {
-	return c.Op == vfstest.OpSync && strings.Contains(c.Name, fmt.Sprintf("/t-%d/", i)) && strings.HasSuffix(c.Name, ".log")
+func syncsJournal(c vfstest.Call) bool {
+	return c.Op == vfstest.OpSync && strings.HasSuffix(c.Name, journal.FileName)
 }
 
 // produceAndWait returns the end of the appended record when a client would get its response.
@@ -45,8 +44,8 @@ func produceAndWait(p *Partition, req AppendRequest, records []byte) (end int64,
 	return r.LastOffset + 1, err
 }
 
-// Many partitions are synced together, and the power fails at some operation. In every other run the sync
-// of one file has failed before. Each acknowledged record must survive.
+// Many partitions are synced together, and the power fails at some operation. In every other run a sync
+// has failed before. Each acknowledged record must survive.
 func TestPowerLossWithManySyncedPartitions(t *testing.T) {
 	const count, records = 12, 6
 	for seed := range uint64(12) {
@@ -54,10 +53,6 @@ func TestPowerLossWithManySyncedPartitions(t *testing.T) {
 			rng, mem := rand.New(rand.NewPCG(seed, 0)), vfstest.NewMem()
 			w := newWorldOn(t, mem, "/data")
 			partitions := w.syncedPartitions(count)
-			// While this sync hangs, all others go through rounds.
-			w.faults.Hang(func(c vfstest.Call) bool { return syncsSegment(c, 0) })
-			mustAppend(t, partitions[0], produceAll(), batch(t, 1, 1))
-			synctest.Wait()
 
 			var acknowledged [count]atomic.Int64
 			var promised [count]int64
@@ -70,20 +65,21 @@ func TestPowerLossWithManySyncedPartitions(t *testing.T) {
 					image = mem.Crash(rng)
 				}
 			}
-			left, failing := rng.IntN(2*count*records), 1+rng.IntN(count-1)
-			ended, end := context.WithCancel(t.Context()) // by the failure, or by the last response
+			left, syncsLeft := rng.IntN(2*count*records), 1+rng.IntN(records)
 			w.faults.Inject(func(c vfstest.Call) error {
 				if left--; left < 0 {
 					losePower()
 				}
-				if seed%2 == 1 && syncsSegment(c, failing) {
-					end()
+				if syncsJournal(c) {
+					syncsLeft--
+				}
+				if seed%2 == 1 && syncsJournal(c) && syncsLeft == 0 {
 					return vfstest.ErrInjected
 				}
 				return nil
 			})
 			var producers sync.WaitGroup
-			for i := 1; i < count; i++ {
+			for i := range count {
 				producers.Go(func() {
 					for range records {
 						upTo, err := produceAndWait(partitions[i], []AppendRequest{produce, produceAll()}[i%2], batch(t, 1, 1))
@@ -97,18 +93,9 @@ func TestPowerLossWithManySyncedPartitions(t *testing.T) {
 					}
 				})
 			}
-			go func() {
-				producers.Wait()
-				end()
-			}()
-			<-ended.Done()
-			w.faults.Resume()
 			producers.Wait()
 			w.faults.Inject(nil)
 			losePower()
-			if upTo := acknowledged[failing].Load(); seed%2 == 1 && upTo != 0 {
-				t.Errorf("seed %d: partition %d acknowledged up to %d, although its sync failed", seed, failing, upTo)
-			}
 
 			after := newWorldOn(t, image, "/data")
 			for i, p := range partitions {
@@ -126,7 +113,7 @@ func TestAppendsDuringFsyncShareTheNext(t *testing.T) {
 		w := newWorld(t)
 		p := w.syncedPartitions(1)[0]
 		syncs := w.countSyncs()
-		w.faults.Hang(func(c vfstest.Call) bool { return syncsSegment(c, 0) })
+		w.faults.Hang(syncsJournal)
 		for range 10 {
 			mustAppend(t, p, produceAll(), batch(t, 1, 1))
 			synctest.Wait()
@@ -143,7 +130,7 @@ func TestAppendsDuringFsyncShareTheNext(t *testing.T) {
 func TestSyncStreamsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.configure("t", flushEach)
+		w.configure("t", func(c *config.Topic) { c.FlushMessages = 2 })
 		w.start()
 		var partitions []*Partition
 		for i := range int32(maxSyncStreams + 5) {
@@ -152,7 +139,7 @@ func TestSyncStreamsAreLimited(t *testing.T) {
 		}
 		w.faults.Hang(func(c vfstest.Call) bool { return c.Op == vfstest.OpSync && strings.HasSuffix(c.Name, ".log") })
 		for _, p := range partitions {
-			mustAppend(t, p, produceAll(), batch(t, 1, 1))
+			mustAppend(t, p, produceAll(), batch(t, 1, 2))
 			synctest.Wait()
 		}
 		if n := w.faults.Hung(); n != maxSyncStreams {
@@ -161,8 +148,8 @@ func TestSyncStreamsAreLimited(t *testing.T) {
 		w.faults.Resume()
 		synctest.Wait()
 		for _, p := range partitions {
-			if log, _ := p.Log(); log.HighWatermark() != 1 {
-				t.Errorf("%v has high watermark %d, want 1", p.tp, log.HighWatermark())
+			if log, _ := p.Log(); log.Flusher.SyncedOffset() != 2 {
+				t.Errorf("%v is synced up to %d, want 2", p.tp, log.Flusher.SyncedOffset())
 			}
 		}
 	})

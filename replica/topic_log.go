@@ -64,10 +64,11 @@ func (p *Partition) appendForCoordinator(batch record.Batch, req AppendRequest, 
 	done(r.BaseOffset, nil)
 }
 
-// SyncAsLeader syncs the records below upTo. Errors are those of Partition.Log and Partition.Append.
+// SyncAsLeader makes sure that the records below upTo are on the disk before they are acknowledged. Errors are those of Partition.Log
+// and Partition.Append.
 func (p *Partition) SyncAsLeader(upTo int64) error {
 	log, err := p.Log()
-	if err != nil {
+	if err != nil || log.Durability.IsOn() {
 		return err
 	}
 	if err := log.Flusher.Sync(upTo); err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/journal"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
@@ -342,11 +343,11 @@ func TestWatchersGetAwaitedChanges(t *testing.T) {
 	tell("epoch", 1, 2, 3)
 }
 
-// countSyncs counts the fsyncs of a log's first segment.
+// countSyncs counts the fsyncs of the journal.
 func (w *world) countSyncs() *atomic.Int64 {
 	var n atomic.Int64
 	w.faults.Inject(func(c vfstest.Call) error {
-		if c.Op == vfstest.OpSync && c.Name[len(c.Name)-4:] == ".log" {
+		if syncsJournal(c) {
 			n.Add(1)
 		}
 		return nil
@@ -356,17 +357,19 @@ func (w *world) countSyncs() *atomic.Int64 {
 
 func flushEach(c *config.Topic) { c.FlushMessages = 1 }
 
-// With flush.messages=1 nothing is committed before it is on the disk, and all waiting produces
-// share an fsync.
+// With flush.messages=1 nothing is committed before it is on the disk, and all produces that
+// arrive during an fsync share the next one.
 func TestFlushBeforeAcknowledgement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.configure("t", flushEach)
 		p := w.leads(t0, 5)
 		syncs := w.countSyncs()
+		w.faults.Hang(syncsJournal)
 		var o outcome
 		for i := range 10 {
 			r := mustAppend(t, p, produceAll(), batch(t, 1, 1))
+			synctest.Wait()
 			if _, done := p.Committer.NotifyAt(r.LastOffset+1, 5, o.of(fmt.Sprint(i))); done {
 				t.Fatal("the high watermark passed the record before the fsync")
 			}
@@ -375,23 +378,23 @@ func TestFlushBeforeAcknowledgement(t *testing.T) {
 		if r, err := p.Read(readAll); err != nil || r.Range.Len != 0 || log.HighWatermark() != 0 {
 			t.Errorf("a consumer reads %d bytes before the fsync, high watermark %d, error %v; want none and 0", r.Range.Len, log.HighWatermark(), err)
 		}
-		w.start() // the syncer's goroutines
+		w.faults.Resume()
 		synctest.Wait()
-		if got := o.take(); len(got) != 10 || syncs.Load() != 1 || log.HighWatermark() != 10 {
-			t.Errorf("%v were released after %d fsyncs with high watermark %d, want 10 after 1 with 10", got, syncs.Load(), log.HighWatermark())
+		if got := o.take(); len(got) != 10 || syncs.Load() != 2 || log.HighWatermark() != 10 {
+			t.Errorf("%v were released after %d fsyncs with high watermark %d, want 10 after 2 with 10", got, syncs.Load(), log.HighWatermark())
 		}
 		r := mustAppend(t, p, produceAll(), batch(t, 1, 1))
 		if _, done := p.Committer.NotifyAt(r.LastOffset+1, 5, o.of("next")); done {
 			o.of("next")(nil) // the fsync was quicker
 		}
 		synctest.Wait()
-		if got := o.take(); !slices.Equal(got, []string{"next"}) || syncs.Load() != 2 {
-			t.Errorf("%v were released after %d fsyncs, want next after 2", got, syncs.Load())
+		if got := o.take(); !slices.Equal(got, []string{"next"}) || syncs.Load() != 3 {
+			t.Errorf("%v were released after %d fsyncs, want next after 3", got, syncs.Load())
 		}
 		// With acks=1 the records are synced when Append returns.
 		mustAppend(t, p, produce, batch(t, 1, 1))
-		if syncs.Load() != 3 || log.Flusher.SyncedOffset() != 12 || log.HighWatermark() != 12 {
-			t.Errorf("%d fsyncs, synced to %d, high watermark %d; want 3, 12 and 12", syncs.Load(), log.Flusher.SyncedOffset(), log.HighWatermark())
+		if syncs.Load() != 4 || log.Durability.End() != 12 || log.HighWatermark() != 12 {
+			t.Errorf("%d fsyncs, durable to %d, high watermark %d; want 4, 12 and 12", syncs.Load(), log.Durability.End(), log.HighWatermark())
 		}
 		w.faults.Inject(nil)
 	})
@@ -457,7 +460,7 @@ func TestFailedFsyncAcknowledgesNothing(t *testing.T) {
 		p := w.leads(t0, 5)
 		w.start()
 		synctest.Wait()
-		w.faults.Inject(vfstest.FailOp(vfstest.OpSync, ".log", errors.New("disk on fire")))
+		w.faults.Inject(vfstest.FailOp(vfstest.OpSync, journal.FileName, errors.New("disk on fire")))
 		var o outcome
 		r := mustAppend(t, p, produceAll(), batch(t, 1, 1))
 		p.Committer.NotifyAt(r.LastOffset+1, 5, o.of("a"))
@@ -481,7 +484,7 @@ func TestFailedFsyncBeforeAnswer(t *testing.T) {
 	w := newWorld(t)
 	w.configure("t", flushEach)
 	p := w.leads(t0, 5)
-	w.faults.Inject(vfstest.FailOp(vfstest.OpSync, ".log", errors.New("disk on fire")))
+	w.faults.Inject(vfstest.FailOp(vfstest.OpSync, journal.FileName, errors.New("disk on fire")))
 	_, err := p.Append(batch(t, 1, 1), produce)
 	w.faults.Inject(nil)
 	if !errors.Is(err, kerr.KafkaStorageError) {

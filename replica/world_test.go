@@ -108,11 +108,12 @@ func (w *world) start() {
 	w.t.Cleanup(func() { w.replicas.Stop(ctx) })
 }
 
-// defaultTopic is Kafka's default configuration of a topic. The caller may change it.
+// defaultTopic is Kafka's default configuration of a topic. It is not durable, so an append is committed when it returns. The caller
+// may change it.
 func defaultTopic() *config.Topic { return new(*parsedDefaultTopic()) }
 
 var parsedDefaultTopic = sync.OnceValue(func() *config.Topic {
-	s, _, err := config.Parse(map[string]string{"zookeeper.connect": "embedded"})
+	s, _, err := config.Parse(map[string]string{"zookeeper.connect": "embedded", "gracchus.durable": "false"})
 	if err != nil {
 		panic(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/journal"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -37,6 +38,8 @@ type directory struct {
 	failure atomic.Pointer[error] // why it is offline; nil while online
 	failed  chan<- *directory     // gets the directory once; never blocks, because it has room for every directory
 
+	failedSync atomic.Bool // a sync has failed, so the page cache may have data that the disk lacks
+
 	meta      Meta // the content of meta.properties; set during start-up, by one goroutine
 	hasMeta   bool
 	metaFiles metaFiles // the bytes of that file, and of its copy
@@ -46,6 +49,8 @@ type directory struct {
 	// These fields serve the start and the stop of the store, and the placement of partitions.
 	lastStopClean  bool        // the clean-shutdown marker existed at the start
 	lacksEnds      bool        // the stop was clean, but its recovery points are damaged, so nothing shows where the logs ended
+	hasOwnFiles    bool        // the small files are intact, and Kafka has not rewritten them
+	droppedCache   bool        // a sync of the last process has failed, so this one has dropped the page cache
 	sameBoot       bool        // the host has not rebooted since the last start
 	loaded         atomic.Bool // every log has been opened
 	tainted        atomic.Bool // a log could not be opened or closed, so no clean-shutdown marker may be written
@@ -60,6 +65,7 @@ type directory struct {
 
 	changes     changes
 	checkpoints checkpoints
+	journal     *journal.Journal
 	limits      offsetLimits
 	generation  generation
 	doubtsFile  doubtsFile

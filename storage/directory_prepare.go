@@ -31,7 +31,7 @@ func (d *directory) prepare() error {
 		return nil
 	}
 	d.lock = lock
-	if err := d.detectCase(); err != nil {
+	if err := errors.Join(d.dropCacheAfterFailedSync(), d.detectCase()); err != nil {
 		d.fail(err)
 		return nil
 	}
@@ -96,6 +96,7 @@ func (d *directory) create() error {
 func (d *directory) release() {
 	d.releaseOnce.Do(func() {
 		if d.lock != nil {
+			d.noteFailedSync()
 			d.lock.Close()
 		}
 	})

@@ -25,26 +25,26 @@ func reserving(dirs ...string) Config {
 	return cfg
 }
 
-// journal collects log messages.
-type journal struct {
+// logLines collects log messages.
+type logLines struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (j *journal) Write(p []byte) (int, error) {
+func (j *logLines) Write(p []byte) (int, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.text.Write(p)
 }
 
-func (j *journal) count(part string) int {
+func (j *logLines) count(part string) int {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return strings.Count(j.text.String(), part)
 }
 
 // startedWith is started with a logger.
-func startedWith(t *testing.T, cfg Config, fsys vfs.FS, j *journal) *Store {
+func startedWith(t *testing.T, cfg Config, fsys vfs.FS, j *logLines) *Store {
 	t.Helper()
 	s, err := Open(cfg, fsys, commitlog.NewFileCache(50), slog.New(slog.NewTextHandler(j, nil)))
 	if err != nil {
@@ -85,7 +85,7 @@ func reserveSize(t *testing.T, mem *vfstest.Mem, dir string) int64 {
 // was freed, and logs that once.
 func TestFullDirectoryRecovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem, j := vfstest.NewMem(), &journal{}
+		mem, j := vfstest.NewMem(), &logLines{}
 		s := startedWith(t, reserving("/a"), mem, j)
 		defer stop(t, s)
 		log, doomed := mustCreate(t, s, tp("t", 0)), mustCreate(t, s, tp("doomed", 0))
@@ -209,7 +209,7 @@ func TestFullDiskStartsRetention(t *testing.T) {
 // A broker can stop cleanly and start on a full disk.
 func TestStopAndStartOnFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem, j := vfstest.NewMem(), &journal{}
+		mem, j := vfstest.NewMem(), &logLines{}
 		s := started(t, reserving("/a"), mem)
 		log := mustCreate(t, s, tp("t", 0))
 		for i := range int32(20) {

@@ -40,6 +40,9 @@ type Evidence struct {
 	// Limit bounds the lost offsets: all that the replica has acknowledged are below it, or below the log's end. It is
 	// replicastatus.NoLimit if that is unknown.
 	Limit int64
+	// WasDurable means that only a reboot has raised the doubt, and that the log has acknowledged only durable records. So it has lost
+	// none, unless the disk ignores syncs or is an old copy.
+	WasDurable bool
 }
 
 // merge adds later evidence. A "loss" is a proven doubt. If a loss was found without a reboot, the result does not have AfterReboot.
@@ -50,8 +53,11 @@ func (e Evidence) merge(later Evidence) Evidence {
 		Doubt:       max(e.Doubt, later.Doubt),
 		AfterReboot: (e.AfterReboot || later.AfterReboot) && !hasOtherCause,
 		Limit:       max(e.Limit, later.Limit),
+		WasDurable:  (e.WasDurable || later.WasDurable) && !e.allowsLoss() && !later.allowsLoss(),
 	}
 }
+
+func (e Evidence) allowsLoss() bool { return e.Doubt != replicastatus.NoDoubt && !e.WasDurable }
 
 func (e Evidence) isLossWithoutReboot() bool { return e.Doubt.Proven() && !e.AfterReboot }
 
@@ -191,13 +197,15 @@ func (d *Doubts) save(dir *directory) error {
 	return nil
 }
 
-// count returns the number of logs with each doubt.
+// count returns the number of logs with each doubt. It leaves out those with Evidence.WasDurable.
 func (d *Doubts) count() map[replicastatus.Doubt]int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	counts := map[replicastatus.Doubt]int{}
 	for _, e := range d.logs {
-		counts[e.Doubt]++
+		if e.allowsLoss() {
+			counts[e.Doubt]++
+		}
 	}
 	return counts
 }

@@ -31,6 +31,8 @@ type savedDoubts struct {
 	Missing  map[string][]int32 `json:"missing,omitempty"`  // the log was gone
 	// Outdated lists the logs that were set back. They are in Short too.
 	Outdated map[string][]int32 `json:"outdated,omitempty"`
+	// Durable lists the logs with Evidence.WasDurable. They are in Rebooted too.
+	Durable map[string][]int32 `json:"durable,omitempty"`
 	// Limits has Evidence.Limit by topic and partition.
 	Limits map[string]map[int32]int64 `json:"limits,omitempty"`
 	// Directories is the number of the broker's log directories. It shows the next process that one has left log.dirs.
@@ -102,8 +104,8 @@ func (f *doubtsFile) read(dir *directory, fileID func(string) (string, error), d
 	// A process starts without doubts. If the file has none either, and says the same about the directory, it need not be written
 	// until a doubt arises.
 	f.contentIsKnown = sameLock && len(logs) == 0 && saved.Format == storedFormat && saved.Directories == directories
-	sameBoot := sameLock && f.ownLockID != "" // two unknown ids prove nothing
-	if !hasTrailer(data) {                    // the next write adds the checksum
+	sameBoot := sameLock && f.ownLockID != "" && !dir.droppedCache // two unknown ids prove nothing
+	if !hasTrailer(data) {                                         // the next write adds the checksum
 		f.contentIsKnown = false
 	}
 	otherBoot := !sameLock && f.ownLockID != "" && saved.Lock != ""
@@ -143,6 +145,15 @@ func (s *savedDoubts) evidence() map[protocol.TopicPartition]Evidence {
 			}
 		}
 	}
+	for topic, partitions := range s.Durable {
+		for _, partition := range partitions {
+			tp := protocol.TopicPartition{Topic: topic, Partition: partition}
+			if e := logs[tp]; e.Doubt == replicastatus.Rebooted {
+				e.WasDurable = true
+				logs[tp] = e
+			}
+		}
+	}
 	return logs
 }
 
@@ -163,7 +174,7 @@ func (f *doubtsFile) write(dir *directory, content fileContent) error {
 	saved := savedDoubts{
 		Version: doubtsFileVersion, Format: storedFormat, Lock: f.ownLockID, Directories: content.directories, MayLackDisk: content.mayLackDisk,
 		Rebooted: map[string][]int32{}, Short: map[string][]int32{}, Missing: map[string][]int32{},
-		Outdated: map[string][]int32{}, Limits: map[string]map[int32]int64{},
+		Outdated: map[string][]int32{}, Durable: map[string][]int32{}, Limits: map[string]map[int32]int64{},
 	}
 	byDoubt := saved.byDoubt()
 	for tp, e := range content.logs {
@@ -173,6 +184,9 @@ func (f *doubtsFile) write(dir *directory, content fileContent) error {
 		}
 		if e.Doubt == replicastatus.Outdated {
 			saved.Short[tp.Topic] = append(saved.Short[tp.Topic], tp.Partition)
+		}
+		if e.WasDurable {
+			saved.Durable[tp.Topic] = append(saved.Durable[tp.Topic], tp.Partition)
 		}
 		if saved.Limits[tp.Topic] == nil {
 			saved.Limits[tp.Topic] = map[int32]int64{}

@@ -31,6 +31,7 @@ func (d *Doubts) load(l *loader, fileID func(path string) (string, error)) {
 		if errors.Is(err, errDoubtsFile) {
 			dir.noteRepairedFile(doubtsFileName, err,
 				"The file is written anew. The logs in its directory are compared with other replicas before they lead.")
+			dir.hasOwnFiles = false // the file may have had stronger doubts
 		} else if err != nil {
 			dir.fail(err)
 		}
@@ -73,9 +74,11 @@ func (l *loader) examine(pl *partitionLog, earlier Evidence, mayHaveLostWrites b
 	case mayHaveLostWrites:
 		found.Doubt = replicastatus.Rebooted
 		found.Limit = l.limitOf(pl.tp)
+		found.WasDurable = l.wasDurable(pl.dir, pl.tp)
 	}
 	dependsOnLimit := found.Doubt.Proven() || found.Doubt == replicastatus.Rebooted && pl.log.Limit().IsNeeded()
-	if dependsOnLimit && l.limits[pl.dir].areUnknown {
+	dependsOnJournal := mayHaveLostWrites && pl.log.Durability.UsesJournal()
+	if dependsOnLimit && l.limits[pl.dir].areUnknown || dependsOnJournal && l.journals[pl.dir].Damage != nil {
 		found.Limit = replicastatus.NoLimit
 	}
 	return earlier.merge(found)

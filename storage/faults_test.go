@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -22,9 +22,7 @@ func TestDiskFaults(t *testing.T) {
 	from, n := seeds.PowerLoss(t, 1, 300)
 	for seed := from; seed < from+n; seed++ {
 		w := newWorld(seed)
-		if err := w.runWithFault(); err != nil {
-			t.Fatalf("seed %d: %v\nsteps:\n  %s", seed, err, strings.Join(w.trace, "\n  "))
-		}
+		w.test(t, (*world).runWithFault)
 	}
 }
 
@@ -38,7 +36,7 @@ func (w *world) runWithFault() error {
 		if n--; n != 0 {
 			return nil
 		}
-		faulty, w.faulted, w.lossy = c.Name, true, c.Op == vfstest.OpSync
+		faulty, w.faulted = c.Name, true
 		w.note("FAULT at %s %s", c.Op, c.Name)
 		if c.Op == vfstest.OpWrite {
 			return &vfstest.ShortWrite{N: w.odds.IntN(c.Len + 1), Err: vfstest.ErrInjected}
@@ -81,6 +79,7 @@ func (w *world) retireFailed() (failed []*directory) {
 				w.parts[h.tp].lost = true
 			}
 			w.store.Monitor.handleFailure(d)
+			synctest.Wait()
 			continue
 		default:
 		}

@@ -22,7 +22,7 @@ type flusher struct {
 	dir             *directory
 	table           *logTable
 	checkpointEvery time.Duration // how often recovery points are written
-	onFlush         *subscribers[func(protocol.TopicPartition)]
+	onDurable       func([]protocol.TopicPartition)
 
 	// logs are the logs to check. An idle log is removed, and is added again when it or the table reports a change.
 	logs          []*partitionLog
@@ -34,7 +34,7 @@ func (s *Store) newFlusher(d *directory) *flusher {
 		dir:             d,
 		table:           s.table,
 		checkpointEvery: s.cfg.RecoveryCheckpointInterval,
-		onFlush:         &s.onFlush,
+		onDurable:       s.announceDurable,
 		pollIntervals:   newPollIntervals(),
 	}
 }
@@ -114,7 +114,3 @@ func (f *flusher) removeIdle() {
 		return !pl.inFlusherList
 	})
 }
-
-// OnFlush calls f after an fsync because of flush.ms: the partition's synced offset has moved.
-// Call it before Start. f is called without locks and must not block.
-func (s *Store) OnFlush(f func(protocol.TopicPartition)) { s.onFlush.add(f) }

@@ -2,6 +2,8 @@ package storage
 
 import (
 	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // flushLog is the flusher's check of one log. It syncs the log for one of three reasons:
@@ -34,9 +36,7 @@ func (f *flusher) syncAndNotify(pl *partitionLog, end int64) error {
 		return err
 	}
 	pl.unsyncedSince = time.Time{}
-	for _, notify := range f.onFlush.all() {
-		notify(pl.tp)
-	}
+	f.onDurable([]protocol.TopicPartition{pl.tp})
 	return nil
 }
 

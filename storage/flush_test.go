@@ -19,10 +19,10 @@ func TestFlushByTime(t *testing.T) {
 			var mu sync.Mutex
 			told := map[protocol.TopicPartition]int{}
 			s := started(t, kafkaIntervals("/a"), vfstest.NewMem(), func(s *Store) {
-				s.OnFlush(func(tp protocol.TopicPartition) {
+				s.OnDurable(func(partitions []protocol.TopicPartition) {
 					mu.Lock()
 					defer mu.Unlock()
-					told[tp]++
+					told[partitions[0]]++
 				})
 			})
 			defer stop(t, s)

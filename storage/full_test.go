@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/internal/testkit/seeds"
@@ -17,10 +16,7 @@ func TestFullDisk(t *testing.T) {
 		w := newWorld(seed)
 		w.scarce = true
 		w.reserve = []int64{0, 16 << 10, 1 << 20}[w.rng.IntN(3)]
-		err := w.run()
-		if err != nil {
-			t.Fatalf("seed %d: %v\nsteps:\n  %s", seed, err, strings.Join(w.trace, "\n  "))
-		}
+		w.test(t, (*world).run)
 		refused += w.refused
 	}
 	if refused < int(n) {

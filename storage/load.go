@@ -9,6 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/journal"
 )
 
 // Load opens all logs. That is quick in a log directory that had a clean stop. Otherwise each log is recovered from its recovery
@@ -35,6 +36,7 @@ func (s *Store) Load(ctx context.Context, topicConfig func(topic string) *config
 		return err
 	}
 	l := &loader{table: s.table, opener: s.opener, configs: configs}
+	defer l.closeJournals()
 	if err := l.plan(ctx, s.Directories, all); err != nil {
 		return err
 	}
@@ -49,6 +51,7 @@ func (s *Store) Load(ctx context.Context, topicConfig func(topic string) *config
 	if err != nil {
 		return err
 	}
+	l.syncReplayed()
 	s.Generations.load()
 	s.loadDoubts(l)
 	s.Mover.continueMoves()
@@ -58,6 +61,7 @@ func (s *Store) Load(ctx context.Context, topicConfig func(topic string) *config
 		// Recovery may have changed the logs' offsets, so rewrite the checkpoints. If the disk is too full for that, the directory
 		// stays online, but nothing is appended until the checkpoints are written.
 		d.failUnlessFull(d.checkpoints.updateAll())
+		d.failUnlessFull(d.beginJournal(&s.Doubts))
 	}
 	if err := s.Directories.requireOnline(); err != nil {
 		return err
@@ -77,6 +81,7 @@ type loader struct {
 
 	onDisk   map[*directory]*checkpointOffsets
 	limits   map[*directory]savedLimits
+	journals map[*directory]*journal.Contents
 	jobs     []*foundDir // the logs to open, in order; a job's cost is the number of bytes that its recovery must read
 	allBytes int64       // the sum of the jobs' costs
 

@@ -64,7 +64,10 @@ func (l *loader) open(f *foundDir) error {
 		return nil
 	}
 	offsets := l.onDisk[d]
-	log, err := l.opener.open(d, f.name, f.tp, l.configs[f.tp.Topic], f.logOptions(offsets))
+	options := f.logOptions(offsets)
+	options.Journaled = l.journals[d]
+	options.WasDurable = f.kind == liveDir && l.wasDurable(d, f.tp)
+	log, err := l.opener.open(d, f.name, f.tp, l.configs[f.tp.Topic], options)
 	if err != nil {
 		d.tainted.Store(true) // the next stop must not write a clean-shutdown marker
 		if vfs.IsNoSpace(err) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/journal"
 )
 
 // plan reads the checkpoints and lists the logs to open in l.jobs. The logs whose recovery reads the most come
@@ -16,6 +17,7 @@ import (
 func (l *loader) plan(ctx context.Context, dirs Directories, all []*foundDir) error {
 	l.onDisk = map[*directory]*checkpointOffsets{}
 	l.limits = map[*directory]savedLimits{}
+	l.journals = map[*directory]*journal.Contents{}
 	for d := range dirs.online() {
 		offsets, err := d.beginLoading()
 		if err == nil {
@@ -25,6 +27,7 @@ func (l *loader) plan(ctx context.Context, dirs Directories, all []*foundDir) er
 			d.fail(err)
 		}
 		l.onDisk[d] = offsets
+		l.journals[d] = d.readJournal()
 	}
 	l.jobs = selectLogs(all)
 	err := parallel(ctx, l.workers(), l.jobs, func(f *foundDir) error {
@@ -50,6 +53,7 @@ func (d *directory) beginLoading() (*checkpointOffsets, error) {
 	d.lastStopClean = clean
 	offsets, needsRecovery, err := d.checkpoints.load()
 	d.lacksEnds = clean && d.checkpoints.wasDamaged[recoveryPoints]
+	d.hasOwnFiles = !slices.Contains(d.checkpoints.mustRewrite[:], true)
 	if needsRecovery {
 		d.lastStopClean = false
 	}

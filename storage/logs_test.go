@@ -203,8 +203,8 @@ func TestFewDescriptorsForManyPartitions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n := mem.OpenFiles(); n > 21 { // and the lock
-		t.Errorf("%d files are open, want at most 21", n)
+	if n := mem.OpenFiles(); n > 22 { // with the lock and the journal
+		t.Errorf("%d files are open, want at most 22", n)
 	}
 }
 

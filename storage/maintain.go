@@ -18,6 +18,8 @@ const (
 	// purgeInterval is how often the logs remove deleted segments whose file.delete.delay.ms is
 	// over.
 	purgeInterval = 10 * time.Second
+	// trimCheckInterval is how often the journal checks whether it has become idle.
+	trimCheckInterval = 10 * time.Second
 	// fullCheckInterval is how often a full directory is checked for free space.
 	fullCheckInterval = time.Second
 	// fullRetentionInterval is how often retention runs while a directory is full. Uploads to tiered storage, DeleteRecords and
@@ -101,6 +103,7 @@ func (m maintenance) newTasks(now time.Time) maintenanceTasks {
 		periodic(cfg.ProducerExpirationCheck, m.expireProducers),
 		periodic(purgeInterval, func(now time.Time) error { return m.purgeSegments(now, purgeOnlyDue) }),
 		periodic(purgeInterval, d.aside.expire),
+		periodic(trimCheckInterval, d.trimJournal),
 		t.updateCheckpoints, t.saveUrgent, t.removeDeleted, t.freeSpace, t.retryWhileFull,
 	}
 	return t

@@ -57,6 +57,9 @@ func (m maintenance) freeSpace(now time.Time) error {
 	if err := m.dir.checkpoints.updateAll(); err != nil {
 		return err
 	}
+	if err := m.dir.beginJournal(m.doubts); err != nil {
+		return err
+	}
 	m.dir.space.markAvailable()
 	m.spaceAvailable()
 	return nil

@@ -45,8 +45,32 @@ func (s *Store) WriteMetrics(w *metrics.Writer) {
 	for _, d := range s.Directories {
 		w.Int(d.aside.size(), "logDirectory", d.path)
 	}
+	s.writeJournals(w)
 	s.writeDamage(w)
 	s.writeCleaner(w)
+}
+
+func (s *Store) writeJournals(w *metrics.Writer) {
+	w.Family("gracchus_journal_sync_seconds", metrics.GaugeKind,
+		"Time that a write and sync of the journal takes, in the last minutes. Acknowledgements wait for it.")
+	for _, d := range s.Directories {
+		w.Quantiles(d.journal.SyncTimes.Recent(), float64(time.Second), "logDirectory", d.path)
+	}
+	w.Family("gracchus_journal_used_bytes", metrics.GaugeKind, "Part of the journal that is in use. A trim begins at half of its capacity.")
+	for _, d := range s.Directories {
+		used, _ := d.journal.Fill()
+		w.Int(used, "logDirectory", d.path)
+	}
+	w.Family("gracchus_journal_capacity_bytes", metrics.GaugeKind, "Size to which the journal can grow.")
+	for _, d := range s.Directories {
+		_, capacity := d.journal.Fill()
+		w.Int(capacity, "logDirectory", d.path)
+	}
+	w.Family("gracchus_journal_overflows_total", metrics.CounterKind,
+		"Appends that have found no room in the journal, and have waited for a sync of their log instead.")
+	for _, d := range s.Directories {
+		w.Int(d.journal.Overflows.Value(), "logDirectory", d.path)
+	}
 }
 
 func (s *Store) writeCleaner(w *metrics.Writer) {

@@ -61,6 +61,7 @@ func (m *Monitor) handleFailure(d *directory) {
 	}
 	// Close the logs in the background: closing waits for operations that are under way, and those may hang.
 	d.running.Go(func() {
+		d.journal.Stop()
 		for _, pl := range gone {
 			pl.log.Abandon()
 		}

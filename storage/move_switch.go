@@ -163,7 +163,8 @@ func (m *Move) syncNewLog() error {
 // abandonOld gives up the old log after step 2 or step 3 has failed. Its files may still be on the disk.
 func (m *Move) abandonOld() {
 	oldDir := m.from.dir
-	oldDir.tainted.Store(true) // the log is not closed properly, so its log directory must not get the marker of a clean shutdown
+	oldDir.tainted.Store(true)       // the log is not closed properly, so its log directory must not get the marker of a clean shutdown
+	_ = m.from.log.Durability.Sync() // a trim cannot sync it later; an error has taken the directory offline, which keeps its journal
 	m.from.log.Abandon()
 	oldDir.movedAway.Store(m.to.tp, true) // tells a later deletion of the partition about the leftover files
 }

@@ -255,9 +255,13 @@ func TestFullDiskSyncsInPlaceOfALimit(t *testing.T) {
 
 func TestEvidenceAfterStart(t *testing.T) {
 	const limits = "/a/" + limitsFile
-	rebooted := func(limit int64) Evidence { return Evidence{replicastatus.Rebooted, true, limit} }
-	missing := func(limit int64) Evidence { return Evidence{replicastatus.Missing, true, limit} }
-	newDisk := Evidence{replicastatus.Missing, false, replicastatus.NoLimit}
+	rebooted := func(limit int64) Evidence {
+		return Evidence{Doubt: replicastatus.Rebooted, AfterReboot: true, Limit: limit}
+	}
+	missing := func(limit int64) Evidence {
+		return Evidence{Doubt: replicastatus.Missing, AfterReboot: true, Limit: limit}
+	}
+	newDisk := Evidence{Doubt: replicastatus.Missing, Limit: replicastatus.NoLimit}
 	for _, c := range []struct {
 		name   string
 		change func(*vfstest.Mem) error
@@ -265,7 +269,10 @@ func TestEvidenceAfterStart(t *testing.T) {
 		want   Evidence
 	}{
 		{"a power failure", nil, nil, rebooted(10_010)},
-		{"no file, as after a crash of Kafka", func(m *vfstest.Mem) error { return m.Remove(limits) }, nil, rebooted(0)},
+		{"no file, as after a crash of Kafka", func(m *vfstest.Mem) error {
+			must(t, m.Remove(journalPath))
+			return m.Remove(limits)
+		}, nil, rebooted(0)},
 		{"data from before format 15", func(m *vfstest.Mem) error {
 			must(t, m.Remove(limits))
 			return vfs.WriteFileAtomic(m, "/a/"+doubtsFileName, []byte(`{"version":1,"format":14,"lock":"1/a/.lock"}`))

@@ -36,6 +36,7 @@ func (l logOpener) open(
 	o.Disk = d
 	o.Observer = &d.changes
 	o.Space = &d.space
+	o.Journal = d.journal
 	o.Limits = &d.limits
 	o.Aside = asideWriter{d}
 	return commitlog.Open(o)

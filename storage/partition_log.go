@@ -48,7 +48,7 @@ func (pl *partitionLog) checkpointOffset(kind checkpointKind) int64 {
 	case highWatermarks:
 		// If a crash has lost committed records, LostBelow is the high watermark from before it. That value stays in the file, so
 		// that the next start sees again that the log is too short.
-		return max(pl.log.CommittedOffset(), pl.log.LostBelow())
+		return max(pl.durablyCommitted(), pl.log.LostBelow())
 	case cleanerOffsets:
 		return pl.log.Compactor.CleanedOffset()
 	}
@@ -62,4 +62,13 @@ func (pl *partitionLog) checkpointOffset(kind checkpointKind) int64 {
 		return noEntry
 	}
 	return start
+}
+
+// durablyCommitted returns the log's committed offset. A follower that catches up may have committed records that are not durable
+// yet. They are left out, or a power failure would seem to have taken acknowledged ones.
+func (pl *partitionLog) durablyCommitted() int64 {
+	if d := &pl.log.Durability; d.IsOn() {
+		return min(pl.log.CommittedOffset(), d.End())
+	}
+	return pl.log.CommittedOffset()
 }

@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,9 +32,7 @@ func runWhileMoving(t *testing.T, run func(*world) error) {
 		w := newWorld(seed)
 		w.dirs = []string{"/data/0", "/data/1", "/data/2"}[:2+w.rng.IntN(2)]
 		w.moving = true
-		if err := run(w); err != nil {
-			t.Fatalf("seed %d: %v\nsteps:\n  %s", seed, err, strings.Join(w.trace, "\n  "))
-		}
+		w.test(t, run)
 		switches += w.switches
 	}
 	if switches == 0 && n > 1 { // one seed replays a failure, and need not reach every case

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"testing/synctest"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -16,10 +17,13 @@ import (
 
 // step does one random operation, and then checks the order of the offsets in all logs.
 func (w *world) step() error {
-	if err := w.operate(); err != nil || w.image != nil {
+	err := w.operate()
+	synctest.Wait()
+	if err != nil || w.image != nil {
 		return err
 	}
-	for _, log := range w.store.Logs() {
+	for name, log := range w.store.Logs() {
+		w.promise(w.parts[name], log.Durability.End())
 		if err := commitlogtest.CheckOffsets(log); err != nil && log.Err() == nil {
 			return err
 		}
@@ -44,8 +48,11 @@ func (w *world) operate() error {
 		return w.move(name, p)
 	}
 	switch n := w.rng.IntN(100); {
-	case n < 60:
+	case n < 59:
 		return w.append(name, p, log)
+	case n < 60:
+		w.toggleDurable()
+		return nil
 	case n < 68:
 		return w.sync(name, p, log, log.EndOffset())
 	case n < 70:
@@ -72,8 +79,6 @@ func (w *world) operate() error {
 		return w.delete(name, p)
 	case n < 95:
 		return w.maintain()
-	case n < 97 && w.lossy:
-		return nil
 	case n < 96:
 		return w.restartCleanly()
 	case n < 97:
@@ -139,13 +144,30 @@ func (w *world) append(name protocol.TopicPartition, p *part, log *commitlog.Log
 	if info.FirstOffset != sent.BaseOffset() || info.LastOffset != sent.LastOffset() || info.Duplicate {
 		return fmt.Errorf("append to %v at %d: %+v", name, sent.BaseOffset(), info)
 	}
+	synctest.Wait()
 	p.cutting = false
 	p.next[producer] += int32(records)
 	w.note("%v: append %d…%d", name, info.FirstOffset, info.LastOffset)
-	if w.topic.FlushMessages == 1 {
-		return w.sync(name, p, log, info.LastOffset+1)
+	if w.topic.Durable {
+		return log.Durability.Await(info.LastOffset + 1)
 	}
 	return nil
+}
+
+func (w *world) toggleDurable() {
+	next := *w.topic
+	next.Durable = !next.Durable
+	w.note("durable: %v", next.Durable)
+	w.topic = &next
+	w.store.SetTopicConfig("t", w.topic)
+}
+
+// promise notes that the records below an offset must survive.
+func (*world) promise(p *part, below int64) {
+	if len(p.current().batches) > 0 && below > p.current().from && !p.gone { // else nothing was promised
+		p.synced = max(p.synced, below)
+		p.unsure, p.restarted = false, false
+	}
 }
 
 func (w *world) sync(name protocol.TopicPartition, p *part, log *commitlog.Log, upTo int64) error {
@@ -156,10 +178,7 @@ func (w *world) sync(name protocol.TopicPartition, p *part, log *commitlog.Log, 
 	if log.Flusher.SyncedOffset() < min(upTo, log.EndOffset()) {
 		return fmt.Errorf("%v synced up to %d, not %d", name, log.Flusher.SyncedOffset(), upTo)
 	}
-	if len(p.current().batches) > 0 { // else nothing was promised
-		p.synced = max(p.synced, log.Flusher.SyncedOffset())
-		p.unsure, p.restarted = false, false
-	}
+	w.promise(p, log.Flusher.SyncedOffset())
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/gracchus-mq/gracchus/internal/testkit/seeds"
 )
@@ -12,7 +13,7 @@ import (
 // TestPowerLoss runs random operations on a Store with several logs and simulates a power loss
 // in the middle of any file operation. Then it checks:
 //
-//   - everything that Sync promised is there;
+//   - everything is there that Sync or the journal has promised;
 //   - every log is a prefix of what was appended, from a requested start offset on;
 //   - no recovery point, start offset, clean-shutdown marker, index or producer snapshot claims
 //     more than is there.
@@ -24,10 +25,18 @@ func TestPowerLoss(t *testing.T) {
 	from, n := seeds.PowerLoss(t, 1, 300)
 	for seed := from; seed < from+n; seed++ {
 		w := newWorld(seed)
-		if err := w.run(); err != nil {
-			t.Fatalf("seed %d: %v\nsteps:\n  %s", seed, err, strings.Join(w.trace, "\n  "))
-		}
+		w.test(t, (*world).run)
 	}
+}
+
+// test runs in a bubble, so that each step can wait until the journal has done its work.
+func (w *world) test(t *testing.T, run func(*world) error) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		if err := run(w); err != nil {
+			t.Fatalf("seed %d: %v\nsteps:\n  %s", w.seed, err, strings.Join(w.trace, "\n  "))
+		}
+	})
 }
 
 // run goes through a few crashes.
@@ -75,8 +84,22 @@ func (w *world) recover() error {
 		return err
 	}
 	w.mem, w.image, w.left = w.image, nil, -1
+	if !w.scarce && w.rng.IntN(3) == 0 {
+		w.losePowerDuringStart()
+	}
 	if err := w.open(); err != nil {
 		return fmt.Errorf("after the power loss: %w", err)
 	}
 	return w.check(lines)
+}
+
+// losePowerDuringStart interrupts the recovery, or the replay of the journal.
+func (w *world) losePowerDuringStart() {
+	w.left = w.rng.IntN(1 << (4 + w.rng.IntN(5)))
+	_ = w.open() // it fails if the power goes in time
+	if w.image == nil {
+		w.image = w.mem.Crash(w.odds)
+	}
+	w.note("POWER LOSS during the start")
+	w.mem, w.image, w.left = w.image, nil, -1
 }

@@ -18,19 +18,21 @@ import (
 )
 
 // world is a Store on a file system that can lose its power, and a model of its possible
-// content. Nothing runs in the background or depends on the clock, so a seed repeats the same
-// operations.
+// content. Only the journal runs in the background, and each step waits for it. So a seed repeats the same
+// steps, but the syncs of a trim come in any order.
 type world struct {
-	rng   *rand.Rand
-	mem   *vfstest.Mem
-	image *vfstest.Mem // what is left, once the power is gone
-	dirs  []string
-	topic *config.Topic
-	store *Store
-	parts map[protocol.TopicPartition]*part
-	clock int64 // ms, of the records
-	value int   // makes records differ
-	trace []string
+	seed         uint64
+	journalBytes int64
+	rng          *rand.Rand
+	mem          *vfstest.Mem
+	image        *vfstest.Mem // what is left, once the power is gone
+	dirs         []string
+	topic        *config.Topic
+	store        *Store
+	parts        map[protocol.TopicPartition]*part
+	clock        int64 // ms, of the records
+	value        int   // makes records differ
+	trace        []string
 
 	left int        // file operations until the power goes; < 0: it stays
 	odds *rand.Rand // of what is left then
@@ -46,10 +48,6 @@ type world struct {
 	// fault, if set, is called before every file operation and can make it fail.
 	fault   func(vfstest.Call) error
 	faulted bool
-	// lossy: an fsync has failed. The page cache still has data that will never reach the disk.
-	// The next process, too, takes it for written. No broker that reads its log through the
-	// page cache can detect this before the machine restarts.
-	lossy bool
 }
 
 // part is the model of a partition.
@@ -104,6 +102,7 @@ func (p *part) current() *history { return &p.history[len(p.history)-1] }
 
 func newWorld(seed uint64) *world {
 	w := &world{
+		seed:  seed,
 		rng:   rand.New(rand.NewPCG(seed, 0x67726163)),
 		mem:   vfstest.NewMem(),
 		parts: map[protocol.TopicPartition]*part{},
@@ -114,12 +113,14 @@ func newWorld(seed uint64) *world {
 		w.dirs = append(w.dirs, fmt.Sprintf("/data/%d", i))
 	}
 	pick := func(of ...int64) int64 { return of[w.rng.IntN(len(of))] }
+	w.journalBytes = pick(64<<10, 256<<10)
 	w.topic = &config.Topic{
 		SegmentBytes:       int32(pick(500, 1000, 5000)),
 		SegmentMS:          math.MaxInt64,
 		SegmentIndexBytes:  int32(pick(24, 96, 1200)),
 		IndexIntervalBytes: int32(pick(0, 100, 400)),
-		FlushMessages:      pick(1, math.MaxInt64),
+		Durable:            w.rng.IntN(4) > 0,
+		FlushMessages:      math.MaxInt64,
 		FlushMS:            math.MaxInt64,
 		RetentionMS:        -1,
 		RetentionBytes:     pick(-1, 500, 2000),
@@ -170,7 +171,7 @@ func (w *world) inject(c vfstest.Call) error {
 
 func (w *world) openOn(fsys vfs.FS) (*Store, error) {
 	s, err := Open(Config{
-		Storage:            config.Storage{Dirs: w.dirs, ReserveBytes: w.reserve},
+		Storage:            config.Storage{Dirs: w.dirs, ReserveBytes: w.reserve, JournalBytes: w.journalBytes},
 		ProducerExpiration: func() time.Duration { return 100 * 365 * 24 * time.Hour },
 		LoadWorkers:        1,
 	}, fsys, commitlog.NewFileCache(4), nil)

@@ -44,7 +44,7 @@ func useUp(t *testing.T, log *commitlog.Log, p commitlog.Priority) int64 {
 
 func TestEachPriorityLeavesRoomToTheHigherOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem, j, cfg := vfstest.NewMem(), &journal{}, reserving("/a")
+		mem, j, cfg := vfstest.NewMem(), &logLines{}, reserving("/a")
 		cfg.ReserveBytes = 4 << 20
 		s := startedWith(t, cfg, mem, j)
 		defer stop(t, s)

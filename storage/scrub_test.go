@@ -31,7 +31,7 @@ type scrubCase struct {
 	t         *testing.T
 	mem       *vfstest.Mem
 	faults    *vfstest.Faults
-	logged    journal
+	logged    logLines
 	rate      atomic.Int64
 	producers pacing.Producers
 

@@ -16,6 +16,7 @@ import (
 func (d *directory) stop(ctx context.Context, logs []*partitionLog, doubts *Doubts, workers int) error {
 	defer d.release()
 	d.running.Wait()
+	d.journal.Stop()
 	var errs []error
 	if d.online() && d.loaded.Load() {
 		err := doubts.save(d)
@@ -126,7 +127,7 @@ func (d *directory) writeLastCheckpoints() error {
 		if err := d.checkpoints.update(recoveryPoints, logStarts, cleanerOffsets); err != nil {
 			return err
 		}
-		if err := d.removeLimits(); err != nil { // all logs are synced
+		if err := errors.Join(d.removeLimits(), d.journal.Remove()); err != nil { // all logs are synced
 			return err
 		}
 	}

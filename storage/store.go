@@ -45,9 +45,9 @@ type Store struct {
 	logger           *slog.Logger
 	stopStallTimeout time.Duration // how long Stop waits for a directory that completes no write; shorter in tests
 
-	onFlush     subscribers[func(protocol.TopicPartition)] // the callbacks of OnFlush
-	loading     atomic.Pointer[loader]                     // nil outside Load
-	recentSyncs metrics.Recent                             // the durations of recent fsyncs in all directories, for WriteMetrics
+	onDurable   subscribers[func([]protocol.TopicPartition)] // the callbacks of OnDurable
+	loading     atomic.Pointer[loader]                       // nil outside Load
+	recentSyncs metrics.Recent                               // the durations of recent fsyncs in all directories, for WriteMetrics
 
 	started atomic.Bool
 	cancel  context.CancelFunc
@@ -70,9 +70,11 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 	var dirs Directories
 	table := newLogTable()
 	failed := make(chan *directory, len(cfg.Dirs)) // a directory that fails sends itself to the Monitor
+	s := &Store{table: table, cfg: cfg, logger: logger, stopStallTimeout: defaultStopStallTimeout}
 	for _, path := range paths {
 		d := newDirectory(path, files.Retrying(fsys), cfg.ReserveBytes, failed, logger)
 		d.table = table
+		d.journal = s.newJournal(d)
 		d.appends.Limit = cmp.Or(cfg.AppendBytes, d.appends.Limit)
 		dirs = append(dirs, d)
 	}
@@ -80,7 +82,7 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 		dirs.releaseAll()
 		return nil, err
 	}
-	s := &Store{Directories: dirs, table: table, cfg: cfg, logger: logger, stopStallTimeout: defaultStopStallTimeout}
+	s.Directories = dirs
 	s.opener = logOpener{cfg: &s.cfg, files: files}
 	s.Placement = Placement{dirs: dirs, table: table, preferred: map[protocol.TopicPartition]string{}}
 	s.Doubts = Doubts{dirs: dirs}

@@ -45,6 +45,14 @@ func (w *watchedFS) check(err error, tolerated ...error) error {
 	return err
 }
 
+// checkSync is check for the result of a sync.
+func (w *watchedFS) checkSync(err error, tolerated ...error) error {
+	if w.check(err, tolerated...) != nil && !w.dir.online() {
+		w.dir.failedSync.Store(true)
+	}
+	return err
+}
+
 // checkAllowingFull is like check, but an error about space only marks the directory as full. Do not use it for an fsync:
 // if that finds no space, data that was accepted before is lost.
 func (w *watchedFS) checkAllowingFull(err error, tolerated ...error) error {
@@ -179,6 +187,8 @@ func (w *watchedFS) Space(name string) (usable, total int64, err error) {
 // The tolerated errors below mean that the operating system refuses the call, which is no failure of the disk. Any other error takes
 // the directory offline, as in a sync, because later syncs may not report it again.
 func (w *watchedFS) WriteBack(name string) error {
-	err := w.fs.WriteBack(name)
-	return w.check(err, errors.ErrUnsupported, fs.ErrPermission, syscall.EINVAL, syscall.EINTR)
+	return w.checkSync(w.fs.WriteBack(name), errors.ErrUnsupported, fs.ErrPermission, syscall.EINVAL, syscall.EINTR)
 }
+
+// DropCache is not watched: it is called before the directory is in service.
+func (w *watchedFS) DropCache(name string) error { return w.fs.DropCache(name) }

@@ -79,7 +79,7 @@ func (f *watchedFile) Sync() error {
 	took := f.dirFS.dir.writes.end(write)
 	f.dirFS.dir.syncTimes.Observe(int64(took))
 	if err != nil {
-		return f.dirFS.check(err, fs.ErrClosed)
+		return f.dirFS.checkSync(err, fs.ErrClosed)
 	}
 	return f.dirFS.check(f.dirFS.syncNames())
 }

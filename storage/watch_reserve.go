@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/journal"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -30,13 +31,15 @@ func (w *watchedFS) withReserveAbove(floor int64, op func() error) error {
 }
 
 // reserveFloor returns how many bytes of the reserve a write to the file must leave, and whether it is allowed to use any.
-//   - A file without records is allowed to use all of it, except for the offset limits. A sync can replace those, and needs no space.
+//   - A file without records is allowed to use all of it, except for the journal and the offset limits. A sync can replace
+//     those, and needs no space.
 //   - A compaction is allowed to use a part, because it needs space before it can free more.
 //   - Other writes of records get none here. After a failed append, the log itself asks for a part of the reserve, depending on the
 //     priority of the append (diskSpace.Release).
 func (f *watchedFile) reserveFloor() (floor int64, mayUse bool) {
 	if !f.hasRecords {
-		return 0, !strings.HasPrefix(filepath.Base(f.Name()), limitsFile)
+		name := filepath.Base(f.Name())
+		return 0, name != journal.FileName && !strings.HasPrefix(name, limitsFile)
 	}
 	if isCompaction := strings.HasSuffix(f.Name(), ".cleaned"); !isCompaction {
 		return 0, false

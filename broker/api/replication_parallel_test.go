@@ -39,7 +39,8 @@ func backlogFactor(t *testing.T) int {
 // also take 1 ms for each MB.
 func slowNodes(t *testing.T, cores int, properties ...string) *nodes {
 	m := sizing.Of(48<<30, cores)
-	ns := newNodes(t, 0, properties...)
+	// A trim would wait for the mutex of a log whose write sleeps, and that stops the clock of a bubble.
+	ns := newNodes(t, 0, append(properties, "gracchus.durable=false")...)
 	ns.sizes = replica.Sizes{Fetchers: m.ReplicaFetchers, ResponseBytes: m.ReplicaResponseBytes(), TransferSteps: m.TransferSteps()}
 	ns.network.steady = func(bytes int) time.Duration { return 250*time.Microsecond + time.Duration(bytes) }
 	ns.slowDisks = func(c vfstest.Call) time.Duration {

@@ -16,7 +16,9 @@ type Broker struct{ *broker.Broker }
 // NewBroker builds a broker, and does not start it. A later map of properties overrides an earlier one.
 func NewBroker(t testing.TB, env broker.Env, properties ...map[string]string) *Broker {
 	t.Helper()
-	settings, _, err := config.Parse(merged(properties...))
+	// A small journal is trimmed all the time, and a crash of a simulated disk copies it.
+	smallJournal := map[string]string{"gracchus.log.journal.bytes": "262144"}
+	settings, _, err := config.Parse(merged(smallJournal, merged(properties...)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,7 +37,7 @@ import (
 // Each input line is the log of a replica that has responded. The limit of a wait is five minutes.
 //
 //	BROKER: END [epochs=EPOCH@OFFSET,…] [committed=N] [waited=DURATION] [rebooted|short|missing|outdated] [after-reboot] [future-epoch]
-//	        [limit=N|limit=none]
+//	        [limit=N|limit=none] [durable]
 //
 // The line with "objection" in place of a broker is Partition.Objection.
 // Without epochs, all records are of epoch 0. "epochs=" is a log of Kafka, which does not tell them.
@@ -167,6 +167,8 @@ func logOf(t *testing.T, words []string) logend.Log {
 			log.Limit = replicastatus.NoLimit
 		case name == "limit":
 			log.Limit = number(t, value)
+		case name == "durable":
+			log.WasDurable = true
 		case name == "after-reboot":
 			log.AfterReboot = true
 		case name == "future-epoch":

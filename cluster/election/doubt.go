@@ -59,7 +59,7 @@ func (p *Partition) losesFork(inDoubt, intact int32) bool {
 func (p *Partition) waitOrGiveUp(responded, absent []int32) Decision {
 	// An empty disk must not win against an equal log that vouches, because the wait would then have no limit.
 	responded = slices.Concat(lists.Filter(responded, p.vouches), responded)
-	remaining := p.WaitLimit - p.waited()
+	remaining := p.waitLimit() - p.waited()
 	operatorSkipsWait := p.Unclean && !slices.ContainsFunc(absent, p.available)
 	if !operatorSkipsWait {
 		if !p.lacksOnlyTail(p.mostComplete(responded)) {
@@ -72,6 +72,24 @@ func (p *Partition) waitOrGiveUp(responded, absent []int32) Decision {
 	d := p.electMostComplete(responded)
 	d.Absent = absent
 	return d
+}
+
+// waitAfterDurable replaces the limit of the wait if no acknowledged record can be missing, unless a disk ignores syncs. It is for
+// brokers that start at nearly the same time.
+const waitAfterDurable = 3 * time.Second
+
+// waitLimit is short if a member of the ISR was durable, and most members have responded. A single one is not enough, because it may have
+// come from the ELR. The absent member has then led alone, and may have acknowledged records with acks=1.
+func (p *Partition) waitLimit() time.Duration {
+	committed := p.highestCommitted()
+	isComplete := func(id int32) bool {
+		return p.vouches(id) && p.Logs[id].WasDurable && p.Logs[id].End.Offset >= committed
+	}
+	present := lists.Filter(p.State.ISR, p.hasResponded)
+	if 2*len(present) > len(p.State.ISR) && slices.ContainsFunc(present, isComplete) {
+		return min(p.WaitLimit, waitAfterDurable)
+	}
+	return p.WaitLimit
 }
 
 func (p *Partition) isIntact(id int32) bool {

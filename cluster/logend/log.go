@@ -29,6 +29,8 @@ type Log struct {
 	Limit int64
 	// AfterReboot means that the replica's host has restarted without a clean stop, and that this explains the Doubt.
 	AfterReboot bool
+	// WasDurable means that only the reboot has raised the Doubt, and that the replica had all acknowledged records on its disk.
+	WasDurable bool
 	// HasFutureEpoch means that End.Epoch is above the partition's leader epoch, as the replica knows it. No leader can have written that.
 	HasFutureEpoch bool
 }
@@ -73,6 +75,7 @@ const (
 	detailsTag = 10_000
 	lossTag    = 10_001 // Limit and AfterReboot
 	futureTag  = 10_002 // empty; it is there if HasFutureEpoch is set
+	durableTag = 10_003 // empty; it is there if WasDurable is set
 )
 
 // WriteDetails adds everything but the End to the partition of a response.
@@ -81,6 +84,9 @@ func (l Log) WriteDetails(tags *kmsg.Tags) {
 	tags.Set(lossTag, wire.AppendBool(wire.AppendInt64(nil, l.Limit), l.AfterReboot))
 	if l.HasFutureEpoch {
 		tags.Set(futureTag, nil)
+	}
+	if l.WasDurable {
+		tags.Set(durableTag, nil)
 	}
 }
 
@@ -100,7 +106,7 @@ func (l Log) encodeDetails() []byte {
 // readLog reads the partition of a response. Malformed details count as missing.
 func readLog(p *kmsg.OffsetForLeaderEpochResponseTopicPartition) Log {
 	var details, loss []byte
-	var hasFutureEpoch bool
+	var hasFutureEpoch, wasDurable bool
 	p.UnknownTags.Each(func(tag uint32, field []byte) {
 		switch tag {
 		case detailsTag:
@@ -109,6 +115,8 @@ func readLog(p *kmsg.OffsetForLeaderEpochResponseTopicPartition) Log {
 			loss = field
 		case futureTag:
 			hasFutureEpoch = true
+		case durableTag:
+			wasDurable = true
 		}
 	})
 	end := End{Epoch: p.LeaderEpoch, Offset: p.EndOffset}
@@ -117,6 +125,7 @@ func readLog(p *kmsg.OffsetForLeaderEpochResponseTopicPartition) Log {
 		return onlyEnd(end)
 	}
 	log.HasFutureEpoch = hasFutureEpoch
+	log.WasDurable = wasDurable
 	r := wire.NewReader(loss, true)
 	log.Limit = r.Int64()
 	log.AfterReboot = r.Bool()

@@ -3,11 +3,16 @@
 package targettopic
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 )
+
+// Durable is the setting, of topics and brokers, that makes an acknowledgement wait for the disk.
+const Durable = "gracchus.durable"
 
 const (
 	maxBytes      = "max.message.bytes"
@@ -21,7 +26,7 @@ const (
 const defaultMaxBytes = 1048588
 
 // Names returns the names of the settings that this package looks at.
-func Names() []string { return []string{maxBytes, minInsync, flushMessages, flushMS, unclean} }
+func Names() []string { return []string{maxBytes, minInsync, flushMessages, flushMS, unclean, Durable} }
 
 // Inherit returns the overrides for a new topic. source has the overrides of its source topic. Only overrides are inherited, so
 // both topics follow the same defaults. replicas is the new topic's replication factor, or −1 if it is that of the source.
@@ -65,25 +70,29 @@ func Lacks(source, topic Topic) (lacks []string) {
 		switch name {
 		case flushMessages, flushMS: // a lower value is stronger, and nothing is stronger than flushing each record
 			short = bothKnown && has > want && !flushesAll(topic.Settings)
+		case Durable:
+			short = isDurable(source.Settings) && !isDurable(topic.Settings) && !flushesAll(topic.Settings)
 		case unclean:
 			short = strings.EqualFold(topic.Settings[name], "true") && strings.EqualFold(source.Settings[name], "false")
 		default: // a higher value is stronger
 			short = bothKnown && has < want
 		}
 		if short {
-			lacks = append(lacks, fmt.Sprintf("%s=%s instead of %s", name, topic.Settings[name], source.Settings[name]))
+			lacks = append(lacks, fmt.Sprintf("%s=%s instead of %s", name, topic.Settings[name], cmp.Or(source.Settings[name], "true")))
 		}
 	}
 	return lacks
 }
 
 // LacksSafety is [Lacks] for a dead letter topic. It ignores max.message.bytes, which a dead letter may exceed. It also ignores the
-// flush settings, because the broker syncs each dead letter.
+// settings for syncs, because the broker syncs each dead letter.
 func LacksSafety(source, topic Topic) []string {
 	source.Settings = maps.Clone(source.Settings)
 	delete(source.Settings, maxBytes)
 	delete(source.Settings, flushMessages)
 	delete(source.Settings, flushMS)
+	topic.Settings = maps.Clone(topic.Settings)
+	delete(topic.Settings, Durable)
 	return Lacks(source, topic)
 }
 
@@ -107,6 +116,11 @@ func Strongest(topics map[string]Topic, names []string) Topic {
 			}
 		}
 	}
+	hasDefault := func(name string) bool { return topics[name].Settings[Durable] == "" }
+	if slices.ContainsFunc(names, hasDefault) && !isDurable(best.Settings) {
+		delete(best.Settings, Durable)
+		delete(best.Overrides, Durable)
+	}
 	return best
 }
 
@@ -114,6 +128,11 @@ func isAsStrong(setting, value, other string) bool {
 	source := Topic{Settings: map[string]string{setting: other}}
 	topic := Topic{Settings: map[string]string{setting: value}}
 	return len(Lacks(source, topic)) == 0
+}
+
+// isDurable is true without the setting, because brokers describe it only if somebody has set it.
+func isDurable(settings map[string]string) bool {
+	return !strings.EqualFold(strings.TrimSpace(settings[Durable]), "false")
 }
 
 func flushesAll(settings map[string]string) bool {

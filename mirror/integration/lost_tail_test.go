@@ -20,6 +20,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
+// notDurable lets a power failure take acknowledged records.
+var notDurable = map[string]string{"gracchus.durable": "false"}
+
 // afterLosingTail returns the host after a power failure that leaves only these bytes of t-0. The internal topics lose nothing.
 func (s *site) afterLosingTail(kept []byte) *simulator.Host {
 	s.Helper()
@@ -101,7 +104,7 @@ func (s *site) expectAllKeys(want string) {
 // withShortCopy runs a test in which the target has copied a, b and c, and has then lost b and c. The source is down. The group h
 // and the queue g had finished all three.
 func withShortCopy(t *testing.T, test func(t *testing.T, source, target *site, limit int64)) {
-	withSites(t, nil, func(t *testing.T, source, target *site) {
+	withSitesOf(t, notDurable, nil, func(t *testing.T, source, target *site) {
 		source.write("a")
 		kept := source.segment()
 		source.write("b")
@@ -201,7 +204,7 @@ func TestMirrorReportsALostTailThatTheSourceHasDeleted(t *testing.T) {
 }
 
 func TestBothClustersLoseTheSameTail(t *testing.T) {
-	withSites(t, nil, func(t *testing.T, source, target *site) {
+	withSitesOf(t, notDurable, nil, func(t *testing.T, source, target *site) {
 		source.write("a")
 		kept := source.segment()
 		source.write("b")
@@ -218,7 +221,7 @@ func TestBothClustersLoseTheSameTail(t *testing.T) {
 
 // Like Kafka, a source that was set back without a trace uses the offsets again.
 func TestMirrorKeepsOutRecordsWithOffsetsThatItHasLost(t *testing.T) {
-	withSites(t, nil, func(t *testing.T, source, target *site) {
+	withSitesOf(t, notDurable, nil, func(t *testing.T, source, target *site) {
 		source.write("a")
 		kept, shorter := source.segment(), source.host.AfterKill(t)
 		source.write("b")
@@ -240,7 +243,7 @@ func TestMirrorKeepsOutRecordsWithOffsetsThatItHasLost(t *testing.T) {
 func TestMirrorKeepsTheTailThatTheSourceHasSkipped(t *testing.T) {
 	for name, writesFirst := range map[string]bool{"the source sends its gap": false, "the source sends the next record": true} {
 		t.Run(name, func(t *testing.T) {
-			withSites(t, nil, func(t *testing.T, source, target *site) {
+			withSitesOf(t, notDurable, nil, func(t *testing.T, source, target *site) {
 				source.write("a")
 				kept := source.segment()
 				source.write("b")
@@ -284,7 +287,7 @@ func TestMirrorKeepsTheTailThatTheSourceHasSkipped(t *testing.T) {
 }
 
 func TestCompactedMirrorStopsAtATailThatTheSourceHasSkipped(t *testing.T) {
-	withSites(t, map[string]string{"cleanup.policy": "compact"}, func(t *testing.T, source, target *site) {
+	withSitesOf(t, notDurable, map[string]string{"cleanup.policy": "compact"}, func(t *testing.T, source, target *site) {
 		source.write("a")
 		kept := source.segment()
 		source.write("a")
@@ -308,7 +311,7 @@ func TestMirrorCopiesAHugeGap(t *testing.T) {
 		"compacted hole":    {configs: map[string]string{"cleanup.policy": "compact", "delete.retention.ms": "1"}, writesFirst: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withSites(t, c.configs, func(t *testing.T, source, target *site) {
+			withSitesOf(t, notDurable, c.configs, func(t *testing.T, source, target *site) {
 				const next = 5_000_000_000
 				source.write("a")
 				target.follow(source)
@@ -340,7 +343,7 @@ func TestMirrorCopiesAHugeGap(t *testing.T) {
 func TestLaterLeaderSkipsALostTail(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		source, members := newClusterSites(t, nil)
+		source, members := newClusterSites(t, notDurable)
 		simulator.CreateTopic(t, source.client, "t", 1, nil)
 		source.write("a")
 		kept := source.segment()
@@ -371,7 +374,7 @@ func TestLaterLeaderSkipsALostTail(t *testing.T) {
 }
 
 func TestTieredMirrorCopiesAgainAfterItsRemoteRecords(t *testing.T) {
-	withSites(t, map[string]string{"segment.bytes": "100"}, func(t *testing.T, source, target *site) {
+	withSitesOf(t, notDurable, map[string]string{"segment.bytes": "100"}, func(t *testing.T, source, target *site) {
 		target.must(target.host.Disk.MkdirAll("/remote", 0o755))
 		target.properties["rlmm.config.remote.log.metadata.topic.num.partitions"] = "1"
 		target.restartWith("gracchus.remote.url", "file:///remote")
@@ -397,7 +400,7 @@ func TestTieredMirrorCopiesAgainAfterItsRemoteRecords(t *testing.T) {
 func TestCopiedOffsetsComeRightAfterAPowerFailure(t *testing.T) {
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			withSites(t, nil, func(t *testing.T, source, target *site) {
+			withSitesOf(t, notDurable, nil, func(t *testing.T, source, target *site) {
 				source.write("a", "b", "c")
 				source.commitFor("h", 1)
 				source.startQueueAt(1)
@@ -416,7 +419,7 @@ func TestCopiedOffsetsComeRightAfterAPowerFailure(t *testing.T) {
 }
 
 func TestMirrorCopiesAGapThatIsOnlyInTieredStorage(t *testing.T) {
-	withSites(t, nil, func(t *testing.T, source, target *site) {
+	withSitesOf(t, notDurable, nil, func(t *testing.T, source, target *site) {
 		source.must(source.host.Disk.MkdirAll("/remote", 0o755))
 		source.properties["rlmm.config.remote.log.metadata.topic.num.partitions"] = "1"
 		source.restartWith("gracchus.remote.url", "file:///remote")

@@ -42,10 +42,15 @@ type site struct {
 const sourceAddress = "127.0.0.2:9092"
 
 func newSite(t *testing.T, h *simulator.Host, address string) *site {
+	return newSiteWith(t, h, address, nil)
+}
+
+func newSiteWith(t *testing.T, h *simulator.Host, address string, properties map[string]string) *site {
 	s := &site{T: t, host: h, address: address, properties: map[string]string{
 		"listeners": "PLAINTEXT://" + address, "log.dirs": "/a", mirrorconfig.SourcesDir: sourcesDir(t),
 		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1",
 	}}
+	maps.Copy(s.properties, properties)
 	s.start()
 	t.Cleanup(s.stop)
 	return s
@@ -90,12 +95,17 @@ func sourcesDir(t *testing.T) string {
 
 // withSites runs a test with a source that has the topic t, and a target without a mirror.
 func withSites(t *testing.T, configs map[string]string, test func(t *testing.T, source, target *site)) {
+	withSitesOf(t, nil, configs, test)
+}
+
+// withSitesOf is withSites for brokers with these properties.
+func withSitesOf(t *testing.T, properties, configs map[string]string, test func(t *testing.T, source, target *site)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		h := simulator.NewHost()
-		source := newSite(t, h.Neighbour(), sourceAddress)
+		source := newSiteWith(t, h.Neighbour(), sourceAddress, properties)
 		simulator.CreateTopic(t, source.client, "t", 1, configs)
-		test(t, source, newSite(t, h, simulator.HostAddress))
+		test(t, source, newSiteWith(t, h, simulator.HostAddress, properties))
 	})
 }
 

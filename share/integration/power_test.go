@@ -21,6 +21,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 )
 
+// notDurable lets a power failure take acknowledged records.
+var notDurable = simulator.Property("gracchus.durable", "false")
+
 // losesAll is a source of randomness with which a crash of a disk keeps nothing that was not synced.
 type losesAll struct{}
 
@@ -105,7 +108,7 @@ func TestQueueRunsExactlyTheNewJobsAfterAPowerFailure(t *testing.T) {
 		for _, producerIsFirst := range []bool{true, false} {
 			t.Run(fmt.Sprint(settings, " ", producerIsFirst), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					c := start(t, 1, nil)
+					c := start(t, 1, nil, notDurable)
 					c.configure(strings.Fields(settings)...)
 					c.produce(0, 60, 0)
 					c.sync("jobs")
@@ -136,7 +139,7 @@ func TestQueueRunsExactlyTheNewJobsAfterAPowerFailure(t *testing.T) {
 func TestFinishedQueueHasNoLagAfterASettledGap(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := start(t, 1, nil)
+		c := start(t, 1, nil, notDurable)
 		c.configure("gracchus.order=none")
 		c.produce(0, 10, 0)
 		var r runs
@@ -162,7 +165,7 @@ func TestQueueKeepsItsBeginningInAPowerFailure(t *testing.T) {
 	for _, brokers := range []int{1, 3} {
 		t.Run(fmt.Sprint(brokers), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := start(t, 1, nil, simulator.Brokers(brokers))
+				c := start(t, 1, nil, notDurable, simulator.Brokers(brokers))
 				c.configure("share.auto.offset.reset=latest")
 				c.produce(0, 10, 0)
 				var before, after runs
@@ -185,7 +188,7 @@ func TestQueueKeepsItsBeginningInAPowerFailure(t *testing.T) {
 func TestResetOfAQueueSurvivesAPowerFailureOnEachReplica(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := start(t, 1, nil, simulator.Brokers(3))
+		c := start(t, 1, nil, notDurable, simulator.Brokers(3))
 		c.produce(0, 10, 0)
 		var offsets kadm.Offsets
 		offsets.AddOffset("jobs", 0, 4, -1)
@@ -223,7 +226,7 @@ func TestResetOfAQueueSurvivesAPowerFailureOnEachReplica(t *testing.T) {
 func TestDeadLettersSurviveAPowerFailure(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := start(t, 1, nil, simulator.Brokers(3), simulator.Property("errors.deadletterqueue.auto.create.topics.enable", "true"))
+		c := start(t, 1, nil, notDurable, simulator.Brokers(3), simulator.Property("errors.deadletterqueue.auto.create.topics.enable", "true"))
 		c.configure("errors.deadletterqueue.topic.name=dlq.jobs", "errors.deadletterqueue.copy.record.enable=true")
 		c.produce(0, 10, 0)
 		stop := c.work(1, func(*kgo.Record) kgo.AckStatus { return kgo.AckReject })
@@ -246,7 +249,7 @@ func TestDeadLettersSurviveAPowerFailure(t *testing.T) {
 func TestResentLettersSurviveAPowerFailure(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := start(t, 1, nil, simulator.Brokers(3))
+		c := start(t, 1, nil, notDurable, simulator.Brokers(3))
 		producer := c.newClient((&deadletters.Resender{Group: "g"}).ProducerOptions()...)
 		c.must(producer.BeginTransaction())
 		c.must(producer.ProduceSync(c.ctx, kgo.StringRecord("0"), kgo.StringRecord("1")).FirstErr())
@@ -292,7 +295,7 @@ func TestLostJobsHoldUpNothing(t *testing.T) {
 	for _, order := range []string{"none", "key"} {
 		t.Run(order, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := start(t, 1, nil, simulator.Property("errors.deadletterqueue.auto.create.topics.enable", "true"))
+				c := start(t, 1, nil, notDurable, simulator.Property("errors.deadletterqueue.auto.create.topics.enable", "true"))
 				c.configure("gracchus.order="+order, "gracchus.retry.backoff.ms=3600000", "errors.deadletterqueue.topic.name=dlq.jobs")
 				c.subscribe("jobs")
 				c.produceKeys("kept")
@@ -324,7 +327,7 @@ func TestLostJobsHoldUpNothing(t *testing.T) {
 func TestGapCountsTowardsNoLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := start(t, 1, nil)
+		c := start(t, 1, nil, notDurable)
 		c.subscribe("jobs")
 		c.produceKeys("a")
 		c.sync("jobs")
@@ -360,7 +363,7 @@ func TestJobsExpireBehindAGap(t *testing.T) {
 	for _, order := range []string{"none", "key"} {
 		t.Run(order, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := start(t, 1, nil, simulator.Property("errors.deadletterqueue.auto.create.topics.enable", "true"))
+				c := start(t, 1, nil, notDurable, simulator.Property("errors.deadletterqueue.auto.create.topics.enable", "true"))
 				c.configure("gracchus.order="+order, "gracchus.message.ttl.ms=20000", "errors.deadletterqueue.topic.name=dlq.jobs")
 				var offsets kadm.Offsets
 				offsets.AddOffset("jobs", 0, 0, -1)
@@ -384,7 +387,7 @@ func TestJobsExpireBehindAGap(t *testing.T) {
 func TestQueueThatHasLostItsWholeStateSkipsNothing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := start(t, 1, nil, simulator.Brokers(3))
+		c := start(t, 1, nil, notDurable, simulator.Brokers(3))
 		c.configure("share.auto.offset.reset=latest")
 		var ran runs
 		c.work(1, ran.accept)

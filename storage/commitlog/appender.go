@@ -14,12 +14,13 @@ import (
 // holds core.mu. Only appendTransferred takes that lock itself.
 type appender struct {
 	*core
-	reader    *Reader
-	metadata  *Metadata
-	producers *Producers
-	flusher   *Flusher
-	limit     *Limit
-	space     Space
+	reader     *Reader
+	metadata   *Metadata
+	producers  *Producers
+	flusher    *Flusher
+	durability *Durability
+	limit      *Limit
+	space      Space
 }
 
 // checkSpace returns an error if the disk is too full for an append. p says how much of the reserve the append is allowed to use.
@@ -41,6 +42,9 @@ func (a *appender) write(batches []byte, span batchRange, p Priority) (AppendInf
 		return AppendInfo{}, a.status.storageError("append", err)
 	}
 	a.flusher.emptyAndUntouched = false
+	if err := a.durability.join(a.metadata); err != nil {
+		return AppendInfo{}, err
+	}
 	if err := a.metadata.write(); err != nil {
 		return AppendInfo{}, a.status.failUnlessFull("writing the metadata", err)
 	}
@@ -62,9 +66,11 @@ func (a *appender) write(batches []byte, span batchRange, p Priority) (AppendInf
 		return AppendInfo{}, err
 	}
 	a.reader.newest.noteAppend(a.offsets.end.Load())
+	pending := a.durability.beforeAppend(span.last + 1)
 	// These two stores make the batches visible to readers.
 	s.size.Store(position + int64(len(batches)))
 	a.offsets.end.Store(span.last + 1)
+	a.durability.afterAppend(pending, batches)
 	a.limit.noteAppend(records, span.last+1)
 	return AppendInfo{
 		FirstOffset:    span.first,

@@ -95,9 +95,10 @@ func (d *logDir) String() string { return d.join("") }
 type listing struct {
 	files                 []diskFile // the files whose names begin with an offset, such as segments and indexes
 	hasTopicID, hasEpochs bool
-	damaged               bool // damageFile exists
-	tiered                bool // tieredFile exists
-	endUnknown            bool // unknownEndFile exists
+	damaged               bool   // damageFile exists
+	tiered                bool   // tieredFile exists
+	endUnknown            bool   // unknownEndFile exists
+	journalNumber         uint64 // of the journalIDFile, or 0
 }
 
 // list lists the directory, and creates it if it is missing. It removes the temporary files that a crash has left.
@@ -127,7 +128,9 @@ func (d *logDir) list() (listing, error) {
 			found.tiered = true
 		case e.Name() == unknownEndFile:
 			found.endUnknown = true
-		case isTemporaryFile(e.Name()):
+		case parseJournalIDFile(e.Name()) != 0 && found.journalNumber == 0:
+			found.journalNumber = parseJournalIDFile(e.Name())
+		case isTemporaryFile(e.Name()), parseJournalIDFile(e.Name()) != 0: // only a careless copy brings a second id
 			if err := d.fs.Remove(d.join(e.Name())); err != nil {
 				return listing{}, err
 			}

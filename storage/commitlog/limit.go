@@ -9,13 +9,14 @@ import (
 
 // Limit is the part of a log that knows which offsets may be acknowledged.
 //
-// A power failure takes the records that are not synced, and with them the knowledge of their offsets. So a log's "offset limit" is
-// stored ahead of its end, as databases do for sequences. An offset is "covered" if it is synced, or below the stored limit. A replica
-// acknowledges only covered offsets. So after a power failure, all acknowledged offsets are below the log's end or its limit.
+// A replica acknowledges only "covered" offsets. In a durable topic, those are the durable ones. In any other topic, a power failure takes
+// records, and with them the knowledge of their offsets. So the log's "offset limit" is stored ahead of its end, as databases do for
+// sequences, and the offsets below it are covered too. After a power failure, all acknowledged offsets are below the log's end or its limit.
 type Limit struct {
 	*core
-	flusher *Flusher
-	store   LimitStore // nil: all offsets count as covered
+	flusher    *Flusher
+	durability *Durability
+	store      LimitStore // nil: all offsets count as covered
 
 	limit    atomic.Int64 // at most the stored limit
 	renewAt  atomic.Int64 // an append that passes this offset asks for a higher limit
@@ -36,7 +37,10 @@ func (l *Limit) CoveredEnd() int64 {
 	if l.store == nil {
 		return end
 	}
-	return min(end, max(l.limit.Load(), l.flusher.SyncedOffset()))
+	if !l.IsNeeded() {
+		return l.durability.End()
+	}
+	return min(end, max(l.limit.Load(), l.durability.End()))
 }
 
 // Cover waits until the offsets below upTo are covered. Callers share one write, also those of different logs. If the disk has no
@@ -45,6 +49,9 @@ func (l *Limit) Cover(upTo int64) error {
 	if l.CoveredEnd() >= upTo || l.store == nil {
 		return nil
 	}
+	if !l.IsNeeded() {
+		return l.durability.Await(upTo)
+	}
 	l.store.Renew(l.status.partition, upTo)
 	if l.CoveredEnd() >= upTo {
 		return nil
@@ -52,8 +59,8 @@ func (l *Limit) Cover(upTo int64) error {
 	return l.flusher.Sync(upTo)
 }
 
-// IsNeeded is false with flush.messages=1, because every record is then synced before it is acknowledged.
-func (l *Limit) IsNeeded() bool { return l.cfg.Load().FlushMessages > 1 }
+// IsNeeded is false for a durable topic.
+func (l *Limit) IsNeeded() bool { return !l.cfg.Load().IsDurable() }
 
 // Lower must be called before a lower limit is stored. It returns the lowest limit that may be stored: records beyond the
 // wanted one may have been acknowledged just before the call.

@@ -6,7 +6,7 @@ import (
 
 // Open opens the log in o.Dir. It creates a new log if the directory does not exist or is
 // empty. A log without a clean stop is recovered: every batch from the recovery point on is
-// checked, an end that the crash has damaged is truncated, and the indexes are rebuilt.
+// checked, an end that the crash has damaged is truncated, and the indexes are rebuilt. Then the journal is replayed.
 //
 // Errors wrap kerr.KafkaStorageError.
 func Open(o Options) (*Log, error) {
@@ -16,6 +16,7 @@ func Open(o Options) (*Log, error) {
 		l.Abandon()
 		return nil, l.status.storageError("loading", err)
 	}
+	l.Durability.journal = o.Journal // only now, because the replay must add no entries
 	return l, nil
 }
 
@@ -24,7 +25,8 @@ type loader struct {
 	log         *Log
 	options     Options
 	toRecover   map[int64]recoveryKind // the segments that must be recovered, by base offset; loadSegments fills it
-	logIsUnused bool                   // the log was created, but never written to; see isUnused
+	replay      replay
+	logIsUnused bool // the log was created, but never written to; see isUnused
 
 	// recoveredOrReplaced means that the log was recovered, or replaces an older one. Its files are then not durable yet.
 	recoveredOrReplaced bool
@@ -41,6 +43,7 @@ func (ld *loader) load() error {
 		return err
 	}
 	ld.logIsUnused = ld.isUnused(found)
+	ld.findEntries(found.journalNumber)
 	if err := ld.newRecovery().run(); err != nil {
 		return err
 	}
@@ -63,6 +66,10 @@ func (ld *loader) load() error {
 	if err := ld.syncDirAfterRecovery(); err != nil {
 		return err
 	}
+	if err := ld.replay.run(); err != nil {
+		return err
+	}
+	ld.compareWithCheckpoints()
 	return ld.writeTierFiles()
 }
 
@@ -105,6 +112,18 @@ func (ld *loader) readFiles(found listing) error {
 	return nil
 }
 
+// findEntries looks the log up in the journal. number is that of its journalIDFile, or 0.
+func (ld *loader) findEntries(number uint64) {
+	ld.replay = replay{log: ld.log, contents: ld.options.Journaled}
+	if number == 0 {
+		return
+	}
+	ld.log.Durability.setNumber(number)
+	if ld.options.Journaled != nil {
+		ld.replay.entries = ld.options.Journaled.Of(ld.log.Durability.id)
+	}
+}
+
 func (ld *loader) newRecovery() *recovery {
 	l := ld.log
 	return &recovery{
@@ -115,6 +134,7 @@ func (ld *loader) newRecovery() *recovery {
 		options:     ld.options,
 		toRecover:   ld.toRecover,
 		logIsUnused: ld.logIsUnused,
+		journaled:   ld.replay,
 	}
 }
 
@@ -180,20 +200,26 @@ func (ld *loader) initPartsAtLogEnd() error {
 	}
 	l.Flusher.load(isClean, o.RecoveryPoint)
 	l.Flusher.emptyAndUntouched = end == 0 && !ld.recoveredOrReplaced // an empty, durable log needs no sync at Close
-	committed := l.offsets.setHighWatermark(o.HighWatermark)
-	l.Limit().Set(committed, 0) // the checkpoint of the high watermark covers these offsets, even if nothing shows that they are synced
+	l.offsets.setHighWatermark(o.HighWatermark)
 	if o.CleanedOffset > end {
 		l.Compactor.cleaned.Store(notCleaned) // the log has lost a part of what was compacted, so compaction starts over
 	}
 	l.Reader.loadedEnd.Store(end)
-	ld.reportShortLog()
-	if o.HighWatermark > max(end, l.LostBelow()) {
-		l.offsets.lostBelow.Store(o.HighWatermark) // committed records are missing; see Log.LostBelow
-	}
 	if err := l.Producers.snapshots.dropIf(func(at int64) bool { return at > end }); err != nil {
 		return err
 	}
 	return l.Producers.load(isClean)
+}
+
+// compareWithCheckpoints finds out whether the log has lost records. It follows the replay, which gives the log its final end.
+func (ld *loader) compareWithCheckpoints() {
+	l, o := ld.log, ld.options
+	committed := l.AdvanceHighWatermark(o.HighWatermark)
+	l.Limit().Set(committed, 0) // the checkpoint of the high watermark covers these offsets, even if nothing shows that they are synced
+	ld.reportShortLog()
+	if o.HighWatermark > max(l.EndOffset(), l.LostBelow()) {
+		l.offsets.lostBelow.Store(o.HighWatermark) // committed records are missing; see Log.LostBelow
+	}
 }
 
 // restoreDamage adds the stored damage to that which the recovery has found, and stores both.

@@ -32,15 +32,16 @@ import (
 // segments, which is replaced and never changed in place. An append raises the segment's size before it raises the end
 // offset. So every offset below the end that the reader has loaded is already in the segment's file.
 type Log struct {
-	Reader    Reader
-	Metadata  Metadata
-	Producers Producers
-	Flusher   Flusher
-	Tier      Tier
-	Retention Retention
-	Compactor Compactor
-	limit     Limit
-	appender  appender
+	Reader     Reader
+	Metadata   Metadata
+	Producers  Producers
+	Flusher    Flusher
+	Durability Durability
+	Tier       Tier
+	Retention  Retention
+	Compactor  Compactor
+	limit      Limit
+	appender   appender
 
 	core
 	disk     Disk
@@ -98,15 +99,17 @@ func newLog(o Options) *Log {
 		snapshots:          snapshots{core: c},
 	}
 	l.Flusher = Flusher{core: c, metadata: metadata, producers: producers}
-	l.limit = Limit{core: c, flusher: flusher, store: o.Limits}
+	l.Durability = Durability{core: c, flusher: flusher}
+	l.limit = Limit{core: c, flusher: flusher, durability: &l.Durability, store: o.Limits}
 	l.appender = appender{
-		core:      c,
-		reader:    &l.Reader,
-		metadata:  metadata,
-		producers: producers,
-		flusher:   flusher,
-		limit:     &l.limit,
-		space:     cmp.Or[Space](o.Space, unknownSpace{}),
+		core:       c,
+		reader:     &l.Reader,
+		metadata:   metadata,
+		producers:  producers,
+		flusher:    flusher,
+		durability: &l.Durability,
+		limit:      &l.limit,
+		space:      cmp.Or[Space](o.Space, unknownSpace{}),
 	}
 	l.Tier = Tier{core: c, metadata: metadata, producers: producers, appender: &l.appender}
 	l.Retention = Retention{

@@ -7,6 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
+	"github.com/gracchus-mq/gracchus/storage/journal"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -61,6 +62,12 @@ type Options struct {
 	OnDamage func(replicastatus.Damage)
 	// Space decides which appends go on when the disk is full. Optional.
 	Space Space
+	// Journal makes the appends of a durable topic durable. Without it, only Flusher.Sync does.
+	Journal *journal.Journal
+	// Journaled has the journal of the last process, for the replay. Optional.
+	Journaled *journal.Contents
+	// WasDurable means that the last process has acknowledged only durable records, and that Journaled is intact.
+	WasDurable bool
 	// Limits stores the offset limit. Without it, all offsets may be acknowledged.
 	Limits LimitStore
 	// Aside sets aside the committed records that [Log.SetAsideAndTruncateTo] removes. Optional.

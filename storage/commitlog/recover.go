@@ -19,6 +19,7 @@ type recovery struct {
 	// point on. The loader shares the map, and learns from it whether any segment was recovered.
 	toRecover   map[int64]recoveryKind
 	logIsUnused bool     // the log was never written to, and has one empty segment
+	journaled   replay   // follows the recovery
 	following   *segment // the one after the segment that is being recovered, or nil
 }
 

@@ -133,6 +133,9 @@ func (rc *recovery) durableBelow() int64 {
 	if rc.options.lostNothing() {
 		return math.MaxInt64
 	}
+	if rc.options.WasDurable { // the recovery point can be far behind, because it also needs the indexes
+		return max(rc.options.RecoveryPoint, rc.journaled.syncedBelow(rc.options.HighWatermark))
+	}
 	return rc.options.RecoveryPoint
 }
 
@@ -187,6 +190,9 @@ func (rc *recovery) confirmsLastBatch(h header, due int64) bool {
 func (rc *recovery) noteLostEnd(v *view, end piece) error {
 	d := end.damage
 	if d.From == v.limit { // the bytes follow the segment's last offset
+		return nil
+	}
+	if rc.journaled.reach(d.From) >= max(d.From+1, rc.options.RecoveryPoint, rc.options.HighWatermark) { // the replay restores them
 		return nil
 	}
 	if d.From >= rc.durableBelow() && d.Kind != contradiction {

@@ -30,6 +30,12 @@ type Retention struct {
 // takes over its leader's start offset. A lower offset changes nothing. The next DeleteExpired removes the
 // files. The error wraps kerr.OffsetOutOfRange if offset is above the high watermark.
 func (r *Retention) AdvanceStartOffset(offset int64) error {
+	// A log that ends below its start offset after a crash begins anew, and a replay could not continue it inside of a batch.
+	if d := r.appender.durability; offset > d.flusher.SyncedOffset() && d.UsesJournal() {
+		if err := d.Sync(); err != nil {
+			return err
+		}
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err := r.status.checkOpen(); err != nil {

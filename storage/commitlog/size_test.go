@@ -10,7 +10,7 @@ import (
 func TestLogFitsItsSizeClass(t *testing.T) {
 	const header = 8 // the allocator adds it to objects of more than 512 bytes
 	classes := map[reflect.Type]uintptr{
-		reflect.TypeFor[Log](): 1280 - header, reflect.TypeFor[segment](): 224, reflect.TypeFor[segmentIndexes](): 512,
+		reflect.TypeFor[Log](): 1408 - header, reflect.TypeFor[segment](): 224, reflect.TypeFor[segmentIndexes](): 512,
 	}
 	for typ, class := range classes {
 		if size := typ.Size(); size > class {

@@ -57,6 +57,25 @@ func (f *Flusher) syncFiles(files unsyncedFiles) error {
 	return nil
 }
 
+// syncRecordsLocked makes all records durable, but not their indexes. The caller holds syncMu and mu.
+func (f *Flusher) syncRecordsLocked() error {
+	end := f.offsets.end.Load()
+	if f.SyncedOffset() >= end {
+		return nil
+	}
+	for _, s := range segmentsFrom(f.segments.list(), f.SyncedOffset()) {
+		const withIndexes = false
+		if err := f.syncSegment(s, withIndexes); err != nil {
+			return err
+		}
+	}
+	if err := f.dir.syncOrFail(); err != nil {
+		return err
+	}
+	f.syncedOffset.Store(end)
+	return nil
+}
+
 // syncSegment makes a segment's data durable. It syncs the indexes only if the segment is
 // sealed, because recovery trusts them only then.
 func (f *Flusher) syncSegment(s *segment, sealed bool) error {

@@ -59,6 +59,9 @@ func (t truncation) truncateTo(offset int64) error {
 // is truncated last, because a load after a crash removes the epochs past the log's end anyway.
 func (t truncation) withinSegment(offset int64) error {
 	l := t.log
+	if err := l.Durability.leave(); err != nil {
+		return err
+	}
 	list := l.segments.list()
 	i := max(0, indexOfSegment(list, offset)) // the index of the segment that contains offset
 	end, size, err := l.endAfterTruncation(list[i], offset)

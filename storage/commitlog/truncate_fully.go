@@ -26,6 +26,9 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 // created, so that a crash never leaves both.
 func (t truncation) emptyAndStartAt(offset int64) error {
 	l := t.log
+	if err := l.Durability.leave(); err != nil {
+		return l.status.fail("truncating", err)
+	}
 	l.Flusher.emptyAndUntouched = false // this flag lets Close skip the sync of an untouched log, but now the files change
 	list := l.segments.list()
 	l.Compactor.onEmptied()

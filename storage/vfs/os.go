@@ -100,6 +100,15 @@ func (osFS) WriteBack(name string) error {
 	return syncFS(d)
 }
 
+func (osFS) DropCache(name string) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return dropCache(f)
+}
+
 // osFile adds the methods that *os.File lacks. All operations name their position, so the
 // file's own position is never used.
 type osFile struct {

@@ -78,6 +78,10 @@ func syncFS(f *os.File) error {
 	return nil
 }
 
+func dropCache(f *os.File) error {
+	return call("fadvise", f, func(fd int) error { return unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) })
+}
+
 // setCacheBypass turns O_DIRECT on or off. It fails if the file system does not support that.
 func setCacheBypass(fd int, on bool) error {
 	flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0)

@@ -32,6 +32,9 @@ func allocate(*os.File, int64) error { return errors.ErrUnsupported }
 // syncFS would write a whole file system to the disk. That only speeds up the syncs of single files, so it can do nothing.
 func syncFS(*os.File) error { return nil }
 
+// dropCache would remove the file's pages from the page cache.
+func dropCache(*os.File) error { return nil }
+
 // submitSyncs would hand the syncs of the first n files to the kernel at once. It takes none, so the caller syncs all files itself.
 func submitSyncs([]File) (n int, await func(done func(i int, err error))) { return 0, nil }
 

@@ -55,6 +55,9 @@ type FS interface {
 	// waits for it. It is only an optimization: later calls of Sync and SyncDir find less to write.
 	// Only those calls guarantee that a file is durable.
 	WriteBack(name string) error
+	// DropCache makes later reads of a file come from the disk, except for the bytes that have yet to be written there.
+	// It does so only on Linux.
+	DropCache(name string) error
 }
 
 // File is an open file. Its methods may be called concurrently, but Close only after all other

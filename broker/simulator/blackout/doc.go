@@ -13,7 +13,8 @@
 //
 // # Power failures
 //
-// TestBlackout checks that a loss never spreads. It runs one broker or three, and cuts the power of all brokers and ZooKeeper.
+// TestBlackout checks that nothing is lost with the defaults, and that a loss never spreads with gracchus.durable=false. It runs
+// one broker or three, and cuts the power of all brokers and ZooKeeper.
 // Brokers and clients return in any order. outage_test.go has the failures and the recoveries.
 //
 // An "era" is the time between two failures. Era 0 is before the first one, and "afterwards" means in the last era.

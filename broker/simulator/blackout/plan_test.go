@@ -23,7 +23,9 @@ type plan struct {
 	brokers int
 	fault   fault
 	load    time.Duration // until the first failure
-	twice   bool          // a second failure hits the recovery
+	// isDurable is the brokers' default of gracchus.durable. Without it, only the topics with flush.messages=1 keep all records.
+	isDurable bool
+	twice     bool // a second failure hits the recovery
 	// rests says that the idle topic has records, and that nothing happens for some minutes after them. Otherwise it is empty.
 	rests bool
 	// queueStart is the queue's share.auto.offset.reset.
@@ -45,6 +47,7 @@ func newPlan(rnd *rand.Rand) plan {
 	} else {
 		p.fault = pick(rnd, powerFailure, powerFailure, powerFailure, brokerLost, brokerLost, uncleanElection, killAll)
 	}
+	p.isDurable = rnd.IntN(3) > 0
 	return p
 }
 

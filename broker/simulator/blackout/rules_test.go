@@ -248,7 +248,7 @@ func (c *checker) cannotLose(topic string) bool {
 	if c.fault == uncleanElection || c.fault == damagedDisk {
 		return false
 	}
-	return c.fault == killAll || topic == idleTopic || areSynced([]string{topic})
+	return c.fault == killAll || c.isDurable || topic == idleTopic || areSynced([]string{topic})
 }
 
 func (c *checker) checkNeedlessGaps() {
@@ -256,6 +256,9 @@ func (c *checker) checkNeedlessGaps() {
 		if c.cannotLose(s.Topic) {
 			c.fail(needlessGap, "%v is a gap, or reported", s)
 		}
+	}
+	if c.isDurable && c.cannotLose(plainTopic) && len(c.end.reportedIDs) > 0 {
+		c.fail(needlessGap, "the transactions of %v are reported", slices.Sorted(maps.Keys(c.end.reportedIDs)))
 	}
 	for _, e := range c.missing {
 		if c.cannotLose(e.Topic) && !c.wasCleaned(e) {
@@ -284,7 +287,7 @@ func (c *checker) checkTransactions() {
 		// After a gap, a leader aborts the records of a version 1 transaction unless their commit is proven.
 		isUnproven := !t.version2 && len(c.end.gaps) > 0 && c.end.reportedIDs[t.id]
 		losesNothing := c.fault == killAll || c.fault == damagedDisk && !isUnproven
-		mustBeWhole := t.era == c.era || losesNothing || t.synced && c.fault != uncleanElection
+		mustBeWhole := t.era == c.era || losesNothing || (t.synced || c.isDurable) && c.fault != uncleanElection
 		switch {
 		case isWhole:
 		case mustBeWhole && (len(parts) > 0 || t.outcome == committed):

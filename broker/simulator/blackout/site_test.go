@@ -20,7 +20,11 @@ func TestBlackout(t *testing.T) {
 	simulator.EachSeed(t, 4, 16, func(t *testing.T, seed uint64, logger *slog.Logger) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		p := newPlan(rnd)
-		s := newSite(t, simulator.Config{Seed: seed, Logger: logger, Properties: properties(p.brokers)}, p, rnd)
+		all := properties(p.brokers)
+		if !p.isDurable {
+			all["gracchus.durable"] = "false"
+		}
+		s := newSite(t, simulator.Config{Seed: seed, Logger: logger, Properties: all}, p, rnd)
 		s.run()
 		s.stop(slices.Concat(s.writers, s.readers))
 		s.Close()
@@ -55,6 +59,7 @@ type site struct {
 // newSite takes the brokers from the plan, and the rest of the cluster from cfg.
 func newSite(t *testing.T, cfg simulator.Config, p plan, rnd *rand.Rand) *site {
 	s := &site{plan: p, rnd: rnd, history: newHistory(p.fault), tripwire: newTripwire(), readTopics: localReadTopics}
+	s.history.isDurable = p.isDurable
 	cfg.Brokers = p.brokers
 	cfg.Embedded = p.brokers == 1
 	cfg.Logger = slog.New(slog.NewMultiHandler(cfg.Logger.Handler(), panicWatcher{s}))

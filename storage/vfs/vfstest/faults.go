@@ -293,6 +293,8 @@ func (f *Faults) Space(name string) (usable, total int64, err error) {
 
 func (f *Faults) WriteBack(name string) error { return f.inner.WriteBack(name) }
 
+func (f *Faults) DropCache(name string) error { return f.inner.DropCache(name) }
+
 // faultyFile is a file of Faults. It does not implement vfs.OSFiler, with which callers could use the real file and bypass the faults.
 type faultyFile struct {
 	vfs.File

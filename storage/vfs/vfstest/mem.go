@@ -393,6 +393,23 @@ func (l *memLock) Close() error {
 // WriteBack does nothing. It promises no durability on a real disk either, so tests must not find any here.
 func (m *Mem) WriteBack(string) error { return nil }
 
+// DropCache forgets the data that a failed sync has kept from the disk.
+func (m *Mem) DropCache(name string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	n := m.find(name)
+	if n == nil {
+		return pathError("fadvise", name, fs.ErrNotExist)
+	}
+	m.used -= n.data.blocks()
+	n.data = n.durable.clone()
+	for _, op := range n.unsynced {
+		op.apply(&n.data)
+	}
+	m.used += n.data.blocks()
+	return nil
+}
+
 func (m *Mem) Space(name string) (usable, total int64, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
