@@ -10,12 +10,13 @@ import (
 )
 
 const (
-	noticeableWait = 300 * time.Millisecond  // a producer stands during longer waits
-	extraPerEvent  = 3 * time.Second         // it may stand so much longer with fail-over
-	timeToKnow     = 1500 * time.Millisecond // a replaced broker may go on for so long
-	maxHandOver    = 5 * time.Second         // and so much longer in a planned change of leader, if it loses nothing
-	healPerEvent   = 8 * time.Second         // acks=all may stand so long if the cluster can heal
-	flappingShare  = 35                      // and for less than this percentage of the time that a link flaps
+	noticeableWait   = 300 * time.Millisecond  // a producer stands during longer waits
+	extraPerEvent    = 3 * time.Second         // it may stand so much longer with fail-over
+	waitForFollowers = time.Second             // and with acks=1 so much more, because only fail-over makes it wait for followers
+	timeToKnow       = 1500 * time.Millisecond // a replaced broker may go on for so long
+	maxHandOver      = 5 * time.Second         // and so much longer in a planned change of leader, if it loses nothing
+	healPerEvent     = 8 * time.Second         // acks=all may stand so long if the cluster can heal
+	flappingShare    = 35                      // and for less than this percentage of the time that a link flaps
 )
 
 // standstill is the noticeable waits of a producer.
@@ -59,9 +60,12 @@ func (c comparison) fail(p planPartition, acks int16, format string, args ...any
 
 // checkNoWorse checks that no producer stands much longer with fail-over, unless it is excused.
 func (c comparison) checkNoWorse(excused func(faultPlan, planPartition, int16) bool) {
-	limit := time.Duration(c.plan.events()) * extraPerEvent
 	for _, p := range c.plan.partitions() {
 		for _, acks := range planAcks {
+			limit := time.Duration(c.plan.events()) * extraPerEvent
+			if acks == 1 {
+				limit += time.Duration(c.plan.events()) * waitForFollowers
+			}
 			extra := c.with.stands(p, acks).total() - c.without.stands(p, acks).total()
 			if extra > limit && !excused(c.plan, p, acks) {
 				c.fail(p, acks, "worse: it stands %.1f s longer, want at most %v", extra.Seconds(), limit)

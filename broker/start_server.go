@@ -124,7 +124,7 @@ func (p *parts) routes() ([]server.Route, error) {
 		Controller:       p.controller,
 		Received:         &p.fromController,
 		Failover:         p.failover,
-		Unconfirmed:      p.failover.Unconfirmed,
+		Evictions:        p.failover,
 		RestoredTopics:   p.review.Describe,
 		RestoreProblems:  p.review.Problems,
 		Reporter:         p.reporter,

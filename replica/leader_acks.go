@@ -5,19 +5,23 @@ import (
 	"sync/atomic"
 )
 
-// leaderAcks keeps a hand-over from losing records that were produced with acks=1.
+// leaderAcks keeps a change of the leader from losing records that were produced with acks=1.
 //
-// A leader usually acknowledges such a produce before any follower has its records. A hand-over (handover.go) therefore does
+// While other brokers can evict this one, such a produce waits for the in-sync followers. But acks=1 must not fail because of a
+// follower. So one that has kept a produce waiting for too long gets an excuse.
+//
+// Otherwise the leader acknowledges before any follower has the records. A hand-over (handover.go) therefore does
 // two things. It makes new produces wait for the followers, and it waits until the next leader has the records that were
 // acknowledged before.
 //
 // This needs no lock. A produce raises end and then reads waitBelowEpoch. A hand-over raises waitBelowEpoch and then reads end. In any
 // interleaving, either the produce waits, or the hand-over sees its records.
 type leaderAcks struct {
-	end            atomic.Int64 // records below this offset may have been acknowledged without waiting for followers
-	waitBelowEpoch atomic.Int32 // produces in a leader epoch below this one wait for the followers
-	doneBelowEpoch atomic.Int32 // the hand-overs of the epochs below this one are done
-	waiters        waiters      // the produces that wait
+	end            atomic.Int64           // records below this offset may have been acknowledged without waiting for followers
+	waitBelowEpoch atomic.Int32           // produces in a leader epoch below this one wait for the followers
+	doneBelowEpoch atomic.Int32           // the hand-overs of the epochs below this one are done
+	excuse         atomic.Pointer[excuse] // the last one of this leadership, or nil
+	waiters        waiters                // the produces that wait
 }
 
 // beginHandOver makes the produces of this leader epoch wait for the followers from now on.
@@ -30,12 +34,15 @@ func (a *leaderAcks) finishHandOver(epoch int32) { a.doneBelowEpoch.Store(epoch 
 
 func (a *leaderAcks) handOverIsFinished(epoch int32) bool { return epoch < a.doneBelowEpoch.Load() }
 
-// AcknowledgeNow reports whether a produce with acks=1 may get its response at once. If not, the leadership is
-// about to move, and the caller waits with NotifyReplicated.
+// AcknowledgeNow reports whether a produce with acks=1 may get its response without the followers. If not, the caller waits with
+// NotifyReplicated. canBeEvicted means that fail-over is on.
 //
 // The loop usually runs twice. The first round raises acks.end to cover the records. The second round reads waitBelowEpoch after
 // that, as leaderAcks requires, and returns.
-func (c *Committer) AcknowledgeNow(result *AppendResult) bool {
+func (c *Committer) AcknowledgeNow(result *AppendResult, canBeEvicted bool) bool {
+	if canBeEvicted && !c.acks.excuse.Load().holds(c.roleState.Load()) {
+		return false
+	}
 	for {
 		end := c.acks.end.Load()
 		switch {
@@ -71,19 +78,24 @@ func (c *Committer) completeReplicatedProduces() {
 }
 
 // ReleaseAcks is called when the broker is sure again that it still leads. While it is unsure, the Produce handler skips
-// AcknowledgeNow, and waits with NotifyReplicated. ReleaseAcks completes these produces, except those that a hand-over holds back.
-func (r *Replicas) ReleaseAcks() {
+// AcknowledgeNow, and waits with NotifyReplicated.
+func (r *Replicas) ReleaseAcks(canBeEvicted bool) {
 	for _, c := range r.shared.unsettled.list() { // "unsettled" are the partitions that this broker leads and that are not idle
-		mayAcknowledge := func(w *waiter) bool {
-			current := c.roleState.Load()
-			if !current.leads() || w.offset > current.coveredEnd() {
-				return false
-			}
-			return c.AcknowledgeNow(&AppendResult{LeaderEpoch: current.leaderEpoch, LastOffset: w.offset - 1})
+		c.ReleaseAcks(canBeEvicted)
+	}
+}
+
+// ReleaseAcks completes the waiting produces that AcknowledgeNow allows by now. The broker must be sure that it still leads.
+func (c *Committer) ReleaseAcks(canBeEvicted bool) {
+	mayAcknowledge := func(w *waiter) bool {
+		current := c.roleState.Load()
+		if !current.leads() || w.offset > current.coveredEnd() {
+			return false
 		}
-		for _, w := range c.acks.waiters.remove(mayAcknowledge) {
-			w.notify(nil)
-		}
+		return c.AcknowledgeNow(&AppendResult{LeaderEpoch: current.leaderEpoch, LastOffset: w.offset - 1}, canBeEvicted)
+	}
+	for _, w := range c.acks.waiters.remove(mayAcknowledge) {
+		w.notify(nil)
 	}
 }
 

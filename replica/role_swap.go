@@ -63,6 +63,7 @@ func (s roleSwapper) beginLeadership(next *role) {
 	// The previous leader may have acknowledged any record that the log has now.
 	logEnd := next.epochStart // the new epoch starts at the log end offset
 	s.committer.acks.end.Store(logEnd)
+	s.committer.acks.excuse.Store(nil)
 	// A mirror must call BeginMirror again in each leadership.
 	s.roleState.mirroring.Store(false)
 	s.roleState.electionStopwatch.reset() // or the wait of a later election would count as over

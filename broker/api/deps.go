@@ -90,9 +90,7 @@ type Deps struct {
 	Gaps func(context.Context, []protocol.TopicPartition) map[protocol.TopicPartition]record.Gaps
 	// ZooKeeperLost reports whether the broker has no connection to ZooKeeper. Optional.
 	ZooKeeperLost func() bool
-	// Unconfirmed reports whether this broker may have lost the leadership of its partitions without knowing it. A produce with
-	// acks=1 then waits for the in-sync replicas. Each such produce calls it, so it must be cheap. Optional.
-	Unconfirmed func() bool
+	Evictions     Evictions // nil: no other broker replaces this one while it runs
 	// RestoredTopics says why topics are held back after the cluster's metadata was restored from a backup. Optional.
 	RestoredTopics func(ctx context.Context, topics []string) map[string]diagnose.RestoredTopic
 	// RestoreProblems returns the problems that the operator must resolve after such a restore. Optional.

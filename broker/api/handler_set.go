@@ -58,7 +58,8 @@ func newHandlerSet(d *Deps, sessions *fetch.Manager) *handlerSet {
 }
 
 func (h *handlerSet) buildRecordHandlers(d *Deps, codes errorCodes, sessions *fetch.Manager, guard *txnGuard) {
-	h.produce = &produce{view: d.View, replicas: d.Replicas, guard: guard, codes: codes, unconfirmed: d.Unconfirmed, faults: d.Faults}
+	evictions := cmp.Or[Evictions](d.Evictions, noEvictions{})
+	h.produce = &produce{view: d.View, replicas: d.Replicas, guard: guard, codes: codes, evictions: evictions, faults: d.Faults}
 	h.fetch = &fetchRecords{
 		view:        d.View,
 		settings:    d.Settings,

@@ -120,10 +120,68 @@ func TestNewLeadershipEndsFollowersFetch(t *testing.T) {
 	})
 }
 
+type fakeFailover struct {
+	timeout     time.Duration
+	unconfirmed atomic.Bool
+}
+
+func (f *fakeFailover) EvictionTimeout() time.Duration { return f.timeout }
+func (f *fakeFailover) Unconfirmed() bool              { return f.unconfirmed.Load() }
+
+func TestAcks1WaitsForFollowersWhileTheLeaderCanBeEvicted(t *testing.T) {
+	const timeout = 300 * time.Millisecond
+	req := produceOne("t", 0, 1, batch(1, 1))
+	fetchFrom := func(w *world, offset int64) func() {
+		return func() { call[*kmsg.FetchResponse](w, 16, fetchInEpoch(2, 0, offset)) }
+	}
+	for name, script := range map[string]func(*world, *fakeFailover){
+		"the follower fetches": func(w *world, _ *fakeFailover) {
+			w.expectAfter(100*time.Millisecond, nil, 9, req, fetchFrom(w, 1))
+		},
+		"a late follower is excused until it has caught up": func(w *world, _ *fakeFailover) {
+			w.expectAfter(timeout, nil, 9, req, nil)
+			w.expectAfter(0, nil, 9, req, nil)
+			fetchFrom(w, 2)()
+			w.expectAfter(100*time.Millisecond, nil, 9, req, fetchFrom(w, 3))
+		},
+		"a follower that is late twice is excused for half a minute": func(w *world, _ *fakeFailover) {
+			for offset := range int64(2) {
+				w.expectAfter(timeout, nil, 9, req, nil)
+				fetchFrom(w, offset+1)()
+			}
+			w.expectAfter(0, nil, 9, req, nil)
+			fetchFrom(w, 3)()
+			time.Sleep(30 * time.Second)
+			w.expectAfter(100*time.Millisecond, nil, 9, req, fetchFrom(w, 4))
+		},
+		"the client has less time than a fail-over takes": func(w *world, f *fakeFailover) {
+			f.timeout = 2 * time.Second
+			w.expectAfter(f.timeout, nil, 9, req, nil)
+		},
+		"the leader is cut off": func(w *world, f *fakeFailover) {
+			time.AfterFunc(timeout/2, func() { f.unconfirmed.Store(true) })
+			w.expectAfter(timeout+minSyncWait, kerr.RequestTimedOut, 9, req, nil)
+		},
+		"the leader is confirmed again before the follower is late": func(w *world, _ *fakeFailover) {
+			time.AfterFunc(timeout/2, func() { w.replicas.ReleaseAcks(true) })
+			w.expectAfter(timeout, nil, 9, req, nil)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				failover := &fakeFailover{timeout: timeout}
+				w := newWorldWith(t, server.Config{}, func(d *Deps) { d.Evictions = failover })
+				w.lead("t", 1, 0, self, 2)
+				script(w, failover)
+			})
+		})
+	}
+}
+
 func TestUnconfirmedLeaderWaitsForFollowers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var unconfirmed atomic.Bool
-		w := newWorldWith(t, server.Config{}, func(d *Deps) { d.Unconfirmed = unconfirmed.Load }, "min.insync.replicas=3")
+		var failover fakeFailover
+		w := newWorldWith(t, server.Config{}, func(d *Deps) { d.Evictions = &failover }, "min.insync.replicas=3")
 		w.lead("t", 1, 0, self, 2, 3)
 		tooFew := replica.RoleChange{Partition: protocol.TopicPartition{Topic: "t"}, Leader: self, LeaderEpoch: 1, Replicas: []int32{self, 2, 3}, ISR: []int32{self, 2}}
 		if errs, err := w.replicas.Roles.Apply(t.Context(), 3, []replica.RoleChange{tooFew}); err != nil || errs[0] != nil {
@@ -132,9 +190,9 @@ func TestUnconfirmedLeaderWaitsForFollowers(t *testing.T) {
 		w.expectAfter(0, kerr.NotEnoughReplicas, 9, produceOne("t", 0, -1, batch(1, 1)), nil)
 		req := produceOne("t", 0, 1, batch(1, 1))
 		w.expectAfter(0, nil, 9, req, nil)
-		unconfirmed.Store(true)
+		failover.unconfirmed.Store(true)
 		w.expectAfter(100*time.Millisecond, nil, 9, req, func() { call[*kmsg.FetchResponse](w, 16, fetchInEpoch(2, 1, 2)) })
-		w.expectAfter(time.Second, kerr.RequestTimedOut, 9, req, nil)
+		w.expectAfter(minSyncWait, kerr.RequestTimedOut, 9, req, nil)
 		w.expectAfter(100*time.Millisecond, kerr.NotLeaderForPartition, 9, req, func() { w.assign("t", 1, 2, 2, []int32{self, 2}) })
 	})
 }
@@ -152,7 +210,7 @@ func TestHandOverRequest(t *testing.T) {
 		w.expectAfter(0, nil, 9, produce, nil) // neither a client nor a late request begins a hand-over
 
 		w.expectAfter(0, kerr.OffsetNotAvailable, 4, handOver, nil)
-		w.expectAfter(time.Second, kerr.RequestTimedOut, 9, produce, nil)
+		w.expectAfter(minSyncWait, kerr.RequestTimedOut, 9, produce, nil)
 		call[*kmsg.FetchResponse](w, 16, fetchInEpoch(2, 4, 1))
 		w.expectAfter(0, nil, 4, handOver, nil)
 		w.lead("t", 1, 6, self, 2, 3)

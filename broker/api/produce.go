@@ -32,8 +32,8 @@ type produce struct {
 	codes    errorCodes
 	retries  expectedRetries // the batches that got a retriable error; a producer's later batches must not overtake their retries
 
-	unconfirmed func() bool // reports whether other brokers may have replaced this one without its knowledge; may be nil
-	faults      *faults.List
+	evictions Evictions
+	faults    *faults.List
 }
 
 // produceCall is the state of one Produce request.
@@ -106,7 +106,7 @@ func (p *produceCall) setAppendOptions(r *server.Request) {
 		ProduceVersion: r.Header.Version,
 		Acks:           p.req.acks,
 		Wakeups:        &p.wakeups,
-		DefersCover:    true, // lets all partitions of the request share one write of their offset limits; see produceToPartition
+		DefersCover:    true, // lets all partitions of the request share one write of the journal; see produceToPartition
 	}
 	// Another broker may exceed max.message.bytes, for example with a dead letter. It asks for that with a special transactional id.
 	fromOtherBroker := p.appendOptions.Writer == replica.OtherBroker
@@ -146,7 +146,8 @@ func (p *produceCall) respond(r *server.Request) error {
 		r.NoResponse()
 	case p.wait != nil:
 		queued := r.Queue(p.response.response)
-		p.wait.begin(queued, p.hints, time.Duration(p.req.timeoutMS)*time.Millisecond)
+		timeout, patience := p.waitLimits(p.req.acks, time.Duration(p.req.timeoutMS)*time.Millisecond)
+		p.wait.begin(queued, p.hints, timeout, patience)
 	default:
 		r.Send(p.response.response)
 	}

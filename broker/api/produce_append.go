@@ -89,10 +89,10 @@ func (p *produceCall) produceToPartition(ctx context.Context, topic *cluster.Top
 	case p.req.acks == replica.AcksAll:
 		p.await(part, (*replica.Committer).NotifyAt, &result, codeAt)
 	case p.req.acks == replica.AcksNone:
-	case p.leaderMayChange(part, &result):
+	case p.needsFollowers(part, &result):
 		// The high watermark would not do, because it stands still while the ISR is smaller than min.insync.replicas.
 		p.await(part, (*replica.Committer).NotifyReplicated, &result, codeAt)
-	case result.NeedsCover: // the batch is past the stored offset limit, up to which a later leader would skip offsets
+	case result.NeedsCover: // as a rule, the batch is not on the disk yet
 		p.await(part, (*replica.Committer).NotifyCovered, &result, codeAt)
 	}
 }
@@ -132,15 +132,6 @@ func (p *produceCall) batch() sentBatch {
 	return sentBatch{connection: p.sender.Connection(), topic: p.req.topic, partition: p.req.partition, records: p.req.records}
 }
 
-// leaderMayChange reports whether another broker might lead the partition already (unconfirmed), or is about to (AcknowledgeNow
-// returns false). That broker could lack the batch, so even a response with acks=1 waits for the in-sync replicas.
-func (p *produceCall) leaderMayChange(part *replica.Partition, result *replica.AppendResult) bool {
-	if p.unconfirmed != nil && p.unconfirmed() {
-		return true
-	}
-	return !part.Committer.AcknowledgeNow(result)
-}
-
 // await makes the response wait until notify reports the batch. If the batch is committed
 // already, as in a cluster of one broker, there is no wait.
 func (p *produceCall) await(part *replica.Partition, notify notifyFunc, result *replica.AppendResult, codeAt int) {
@@ -148,7 +139,7 @@ func (p *produceCall) await(part *replica.Partition, notify notifyFunc, result *
 		return // the common case does not allocate
 	}
 	if p.wait == nil {
-		p.wait = &produceWait{codes: p.codes, view: p.view, version: p.req.version}
+		p.wait = &produceWait{produce: p.produce, version: p.req.version}
 	}
 	waits := p.wait.add(part, notify, result.LastOffset+1, result.LeaderEpoch, codeAt)
 	if !waits && len(p.wait.partitions) == 0 { // the replicas have caught up meanwhile, and no other partition waits

@@ -1,13 +1,13 @@
 package api
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 	"github.com/gracchus-mq/gracchus/replica"
 )
@@ -19,8 +19,7 @@ import (
 // The handler calls add for each partition, queues the response on its connection, and calls begin. The connection sends a
 // queued response only once it is released.
 type produceWait struct {
-	codes   errorCodes
-	view    *cluster.View
+	*produce
 	version int16
 
 	mu         sync.Mutex
@@ -29,6 +28,8 @@ type produceWait struct {
 	queued     *server.QueuedResponse // nil before begin
 	hints      hints                  // has the endpoints of the leaders that the response names already
 	timer      *time.Timer
+	timeLeft   time.Duration // until the time-out, from when the timer fires
+	step       time.Duration // the longest that the timer runs
 	released   bool
 }
 
@@ -66,17 +67,41 @@ func (w *produceWait) add(p *replica.Partition, notify notifyFunc, offset int64,
 }
 
 // begin starts the time-out. If all partitions are complete by now, the response is released before
-// begin returns.
-func (w *produceWait) begin(queued *server.QueuedResponse, h hints, timeout time.Duration) {
+// begin returns. If patience is not 0, the followers are excused whenever so much time has passed.
+func (w *produceWait) begin(queued *server.QueuedResponse, h hints, timeout, patience time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.queued = queued
 	w.hints = h
 	if w.left > 0 {
-		w.timer = time.AfterFunc(timeout, w.expire)
+		w.step = cmp.Or(patience, timeout)
+		w.timeLeft = timeout - w.step
+		w.timer = time.AfterFunc(w.step, w.onTimer)
 		return
 	}
 	w.release()
+}
+
+func (w *produceWait) onTimer() {
+	var late []*replica.Partition
+	w.mu.Lock()
+	hasTime := w.timeLeft > 0 && !w.released
+	if hasTime {
+		w.timer.Reset(min(w.step, w.timeLeft))
+		w.timeLeft -= w.step
+		for _, p := range w.partitions {
+			if !p.done {
+				late = append(late, p.partition)
+			}
+		}
+	}
+	w.mu.Unlock()
+	if !hasTime {
+		w.expire()
+	}
+	for _, part := range late {
+		w.excuseFollowers(part)
+	}
 }
 
 func (w *produceWait) complete(i int, err error) {

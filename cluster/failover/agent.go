@@ -33,6 +33,7 @@ type Agent struct {
 	// While the other brokers may be replacing this one, it must not acknowledge a record that no other replica has. While the broker
 	// is unconfirmed, produce requests with acks=1 are held back.
 	confirmedUntil  atomic.Int64 // a lock-free copy of Machine.ConfirmedUntil
+	timeout         atomic.Int64 // a lock-free copy of Machine.Timeout
 	mustReleaseAcks atomic.Bool  // the broker has been confirmed again, so the next tick completes those requests
 
 	restriction atomic.Int32 // how far the listeners are closed; see listeners.go
@@ -113,6 +114,14 @@ func (a *Agent) Unconfirmed() bool {
 	return until != machine.Forever && a.now() > until
 }
 
+// EvictionTimeout returns the silence after which other brokers can evict this one, or 0 if they cannot. It takes no lock.
+func (a *Agent) EvictionTimeout() time.Duration {
+	if machine.Time(a.confirmedUntil.Load()) == machine.Forever {
+		return 0
+	}
+	return time.Duration(a.timeout.Load())
+}
+
 // Yields reports whether this broker should let others go first in a controller election, because its links to other brokers fail.
 func (a *Agent) Yields() bool {
 	a.mu.Lock()
@@ -132,6 +141,7 @@ func (a *Agent) withMachine(use func(now machine.Time)) {
 	wasMember := m.IsMember()
 	now := a.now()
 	use(now)
+	a.timeout.Store(int64(m.Timeout()))
 	a.publishConfirmation(now, m.ConfirmedUntil())
 	if m.State() != oldState {
 		async.Signal(a.wake)

@@ -55,5 +55,5 @@ type Replicas interface {
 	// LastFetchFailure returns when a fetch from any leader has last failed.
 	LastFetchFailure() time.Time
 	// ReleaseAcks completes the produce requests with acks=1 that were held back while [Agent.Unconfirmed] was true.
-	ReleaseAcks()
+	ReleaseAcks(canBeEvicted bool)
 }

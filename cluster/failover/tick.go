@@ -38,7 +38,7 @@ func (a *Agent) tick(ctx context.Context) (interval time.Duration) {
 	// Produce requests with acks=1 wait while this broker may have been replaced. Complete them when that danger is over.
 	mustRelease := a.mustReleaseAcks.Swap(false)
 	if mustRelease && !a.Unconfirmed() {
-		a.cfg.Replicas.ReleaseAcks()
+		a.cfg.Replicas.ReleaseAcks(a.EvictionTimeout() > 0)
 	}
 	// If ZooKeeper does not respond while the probes to a broker fail too, the ZooKeeper server may have failed with that broker.
 	if t.ZooKeeper.Silent && len(out.status.Unreachable) > 0 {

@@ -1,0 +1,51 @@
+package api
+
+import (
+	"time"
+
+	"github.com/gracchus-mq/gracchus/replica"
+)
+
+// A produce with acks=1 waits for the in-sync replicas wherever fail-over could lose its records. This file decides when that wait ends
+// without them.
+
+// Evictions knows whether other brokers can replace this one. Each produce with acks=1 calls the methods, so they must be cheap.
+type Evictions interface {
+	// EvictionTimeout returns the silence after which other brokers can evict this one, or 0 if they cannot.
+	EvictionTimeout() time.Duration
+	// Unconfirmed reports whether this broker may have lost the leadership of its partitions without knowing it.
+	Unconfirmed() bool
+}
+
+type noEvictions struct{}
+
+func (noEvictions) EvictionTimeout() time.Duration { return 0 }
+func (noEvictions) Unconfirmed() bool              { return false }
+
+// needsFollowers reports whether another broker leads the partition already, is about to, or could at any time. That broker could lack
+// the batch.
+func (h *produce) needsFollowers(part *replica.Partition, result *replica.AppendResult) bool {
+	return h.evictions.Unconfirmed() || !part.Committer.AcknowledgeNow(result, h.evictions.EvictionTimeout() > 0)
+}
+
+// minSyncWait is how long a produce with acks=1 may wait at least, besides its wait for a late follower. Its client expects no wait, and
+// may have sent any time-out.
+const minSyncWait = 5 * time.Second
+
+// waitLimits returns how long a produce waits at most, and when it excuses the followers. That patience is 0 if it never does. If the
+// leader were the one that is cut off, it would be unconfirmed by then.
+func (h *produce) waitLimits(acks int16, requested time.Duration) (timeout, patience time.Duration) {
+	if acks != replica.AcksLeader {
+		return requested, 0
+	}
+	patience = h.evictions.EvictionTimeout()
+	return max(requested, patience+minSyncWait), patience
+}
+
+// excuseFollowers completes the waits of a partition, unless this broker may have been replaced.
+func (h *produce) excuseFollowers(part *replica.Partition) {
+	part.Committer.ExcuseFollowers()
+	if !h.evictions.Unconfirmed() {
+		part.Committer.ReleaseAcks(h.evictions.EvictionTimeout() > 0)
+	}
+}
