@@ -141,7 +141,6 @@ func (f *fetcher) fetchUntilDone(ctx context.Context) {
 			f.redistribute()
 		}
 		f.applyRoleChanges()
-		f.sync()
 		if len(f.partitions) == 0 {
 			return
 		}
@@ -150,6 +149,7 @@ func (f *fetcher) fetchUntilDone(ctx context.Context) {
 		f.retryDelayed(now)
 		f.throttle(now)
 		f.resumeCatchUp(now)
+		f.sync()
 		if f.session.empty() {
 			f.idle(ctx)
 			continue

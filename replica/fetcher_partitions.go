@@ -82,15 +82,15 @@ func (f *fetcher) add(p *Partition, a assignment) {
 			return
 		}
 	}
-	if r.needsCover() { // the first fetch acknowledges all records of the log
-		f.unsynced = append(f.unsynced, fp)
-	}
 	f.addOrQueue(fp)
 }
 
 // addOrQueue adds a partition to the session, or queues it if it has a backlog. Only a limited number of backlogs are replicated at a
 // time.
 func (f *fetcher) addOrQueue(fp *fetchedPartition) {
+	if fp.role.needsCover() { // the next fetch acknowledges all records of the log
+		f.unsynced = append(f.unsynced, fp)
+	}
 	if fp.catchingUp {
 		f.backlogs.queued = append(f.backlogs.queued, fp)
 	} else {
