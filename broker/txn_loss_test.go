@@ -52,8 +52,12 @@ func startLossyTxns(t *testing.T, brokers, version int, flushed []string) *lossy
 	x.client.Version2 = version == 2
 	for _, topic := range []string{"t", "u"} {
 		config := map[string]string{}
-		if slices.Contains(flushed, topic) {
+		switch {
+		case !slices.Contains(flushed, topic):
+		case version == 1: // the two settings do the same
 			config["flush.messages"] = "1"
+		default:
+			config["gracchus.durable"] = "true"
 		}
 		x.must(simulator.CreateSpreadTopic(x.client.Wire, topic, int32(brokers), config))
 	}

@@ -38,7 +38,7 @@ type directory struct {
 	failure atomic.Pointer[error] // why it is offline; nil while online
 	failed  chan<- *directory     // gets the directory once; never blocks, because it has room for every directory
 
-	failedSync atomic.Bool // a sync has failed, so the page cache may have data that the disk lacks
+	failedSync sync.Once // calls noteFailedSync
 
 	meta      Meta // the content of meta.properties; set during start-up, by one goroutine
 	hasMeta   bool

@@ -96,7 +96,6 @@ func (d *directory) create() error {
 func (d *directory) release() {
 	d.releaseOnce.Do(func() {
 		if d.lock != nil {
-			d.noteFailedSync()
 			d.lock.Close()
 		}
 	})

@@ -4,13 +4,14 @@
 //
 // # Words
 //
-// Package commitlog defines the words of a single log, and package mirror those of mirrors.
+// Package commitlog defines the words of a single log, package journal those of the journal, and package mirror those of mirrors.
 //
 //   - Damage is bytes on a disk that fail a check. The scrubber reads all logs again and again to find it.
 //   - A job of the scrubber reads logs of one directory. It is the periodic pass through all logs, or an operator's request for a topic.
 //   - A log is in doubt if it may lack records that this broker has acknowledged, for example after a power failure. The doubt is
 //     proven if the log is certainly short, missing or set back.
 //   - An offset limit is a stored offset that no acknowledged record of a log reaches. It bounds what a power failure can have lost.
+//     The logs of durable topics need none.
 //   - The reserve is a file that holds disk space back for the time when the disk is full.
 //   - Each log directory has a flusher, which syncs its logs in the background.
 //   - A log or a log directory is set back if an older state of its files has replaced the last one, as with a snapshot of the disk.
@@ -33,7 +34,9 @@
 //	gracchus-reserve                  the reserve
 //	gracchus-scrub.json               the progress of the [Scrubber], and the history of [Damage]
 //	gracchus-log-doubts.json          the logs that may have lost records, see [Doubts]
-//	gracchus-offset-limits            per log that is being written: no acknowledged offset reaches this one, see commitlog.Limit
+//	gracchus-journal                  the latest appends to durable logs, see package journal; a clean stop removes it
+//	gracchus-failed-sync              if this empty file exists, the next start drops the page cache (failed_sync.go)
+//	gracchus-offset-limits            per busy log that is not durable: no acknowledged offset reaches this one, see commitlog.Limit
 //	gracchus-aside.orders-0.….log     committed records that a truncation has removed, see [AsideFile]
 //	gracchus-damaged.orders-0.….log   damaged bytes that a repair has replaced
 //	orders-0/, orders-1/, …           partition logs, see package commitlog
@@ -45,9 +48,9 @@
 // # Life of a Store
 //
 // [Open] locks the directories and reads their meta.properties. [Store.Identify] checks and
-// writes these. [Store.Load] opens all logs and recovers those of a directory without a clean
-// stop. [Store.Start] starts the periodic work. [Store.Stop] stops cleanly, so that the next
-// start needs no recovery.
+// writes these. [Store.Load] opens all logs. In a directory without a clean stop, it recovers
+// them and replays the journal (journal.go). [Store.Start] starts the periodic work. [Store.Stop]
+// stops cleanly, so that the next start needs no recovery.
 //
 // # Full, failed and hanging disks
 //

@@ -14,11 +14,8 @@ import (
 // failedSyncFile is an empty file that tells the next process to do so. It needs no sync, because it matters only as long as the cache.
 const failedSyncFile = "gracchus-failed-sync"
 
-// noteFailedSync creates that file if a sync has failed. The directory is offline then, so it goes around d.fs.
+// noteFailedSync creates that file. The directory is offline, so it goes around d.fs.
 func (d *directory) noteFailedSync() {
-	if !d.failedSync.Load() {
-		return
-	}
 	const sync = false
 	err := d.fs.track(func() error { return vfs.WriteFile(d.fs.fs, d.join(failedSyncFile), nil, sync) })
 	if err != nil {

@@ -56,6 +56,9 @@ func (l *loader) syncReplayed() {
 				unsynced = append(unsynced, &pl.log.Durability)
 			}
 		}
+		if len(unsynced) > manyLogs { // a trim does without this, because it would hold up the journal's syncs
+			_ = d.fs.WriteBack(d.path) // it only saves time
+		}
 		_ = d.journal.SyncLogs(unsynced) // an error has taken the directory offline
 	}
 }

@@ -210,7 +210,6 @@ func TestRestartAfterAFailedSyncBelievesTheDisk(t *testing.T) {
 		if err := s.log.Flusher.Sync(2); err == nil {
 			t.Fatal("the sync has not failed")
 		}
-		must(t, s.Stop(t.Context()))
 		s = openDurable(t, s.mem.Kill(), "1")
 		openDurable(t, s.cutPower(), "2").wantValues("a b")
 		if exists(t, s.mem, "/a/"+failedSyncFile) {

@@ -54,6 +54,9 @@ func (d *directory) taint(err error) error {
 // and a journaling file system combines those that wait together.
 const closeWorkers = 64
 
+// manyLogs is the number of unsynced logs above which it pays to write the whole file system back first.
+const manyLogs = closeWorkers
+
 // closeLogs closes the logs of a directory, several at a time, in three steps:
 //
 //  1. Finish does the last writes of each log, without waiting for the disk.
@@ -74,7 +77,6 @@ func (d *directory) closeLogs(ctx context.Context, logs []*partitionLog, workers
 		}
 		return err
 	})
-	const manyLogs = closeWorkers // up to this many are left to the fsyncs of step 3, whatever the number of workers
 	if unsynced.Load() > manyLogs && ctx.Err() == nil {
 		err := d.fs.WriteBack(d.path)
 		if err != nil && !d.online() { // the disk has failed, which has taken the directory offline

@@ -19,8 +19,8 @@ const (
 	slowRound = 50 * time.Millisecond
 )
 
-// syncRounds runs the rounds of one directory. It helps segments that are synced after every few appends, as with
-// flush.messages=1. A caller that is alone syncs its file at once. Other callers wait for the next round.
+// syncRounds runs the rounds of one directory. It helps when many segments are synced at the same time, as in a
+// trim of the journal. A caller that is alone syncs its file at once. Other callers wait for the next round.
 //
 // A file never joins a round that has already begun. Its sync therefore covers everything that was written before the call.
 //

@@ -48,7 +48,7 @@ func (w *watchedFS) check(err error, tolerated ...error) error {
 // checkSync is check for the result of a sync.
 func (w *watchedFS) checkSync(err error, tolerated ...error) error {
 	if w.check(err, tolerated...) != nil && !w.dir.online() {
-		w.dir.failedSync.Store(true)
+		w.dir.failedSync.Do(w.dir.noteFailedSync)
 	}
 	return err
 }

@@ -134,8 +134,8 @@ func fetchEncode(tb testing.TB) (func(), int) {
 
 // roundTrip returns a function that sends one request over the connection and reads the response.
 // The broker's log is on disk. The client's side allocates nothing.
-func roundTrip(tb testing.TB, req kmsg.Request, version int16) func() {
-	w := newWorld(tb, "log.dirs="+tb.TempDir())
+func roundTrip(tb testing.TB, req kmsg.Request, version int16, properties ...string) func() {
+	w := newWorld(tb, append(properties, "log.dirs="+tb.TempDir())...)
 	w.lead("t", 1, 0)
 	w.produce("t", 0, batch(16, 1000))
 	req.SetVersion(version)
@@ -187,8 +187,14 @@ func TestRoundTripAllocations(t *testing.T) {
 		t.Skip("it sends many megabytes")
 	}
 	race.Skip(t, "the race detector allocates")
+	// A response that waits, as for the journal or for followers, needs a waiter and a timer.
+	durable := roundTrip(t, produceOne("t", 0, -1, batch(1, 100)), 9)
+	durable()
+	if n := testing.AllocsPerRun(200, durable); n > 19 {
+		t.Errorf("durable produce: %.0f allocations, want at most 19", n)
+	}
 	for _, size := range produceSizes {
-		run := roundTrip(t, produceOne("t", 0, -1, batch(size.records, size.bytes)), 9)
+		run := roundTrip(t, produceOne("t", 0, -1, batch(size.records, size.bytes)), 9, "gracchus.durable=false")
 		run()
 		// The limit is the same for every batch size, because the memory for the batch comes from
 		// a pool. The garbage collector sometimes empties the pool.
@@ -200,7 +206,7 @@ func TestRoundTripAllocations(t *testing.T) {
 			t.Errorf("produce of %s: %.0f allocations, want at most 3", size.name, n)
 		}
 	}
-	byID := roundTrip(t, produceOne("t", 0, -1, batch(1, 100)), 13)
+	byID := roundTrip(t, produceOne("t", 0, -1, batch(1, 100)), 13, "gracchus.durable=false")
 	byID()
 	if n := testing.AllocsPerRun(200, byID); n > 3 {
 		t.Errorf("produce by topic id: %.0f allocations, want at most 3", n)

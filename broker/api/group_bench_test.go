@@ -43,9 +43,9 @@ func memberCommits(group string, j *kmsg.JoinGroupResponse, partitions int) kmsg
 }
 
 // groupRoundTrip returns a function that repeats a member's request. The broker's log is on
-// disk.
+// disk. It is not durable, so that the figures are those of the coordinator.
 func groupRoundTrip(tb testing.TB, make func(string, *kmsg.JoinGroupResponse) (kmsg.Request, int16)) func() {
-	w := newGroupWorld(tb, "log.dirs="+tb.TempDir())
+	w := newGroupWorld(tb, "log.dirs="+tb.TempDir(), "gracchus.durable=false")
 	w.lead("t", 100, 0)
 	req, version := make("g", w.stable("g"))
 	w.send(w.conn, req, version)

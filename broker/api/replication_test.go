@@ -302,8 +302,8 @@ func TestFollowerSyncsBeforeItTells(t *testing.T) {
 		ns := newNodes(t, 2, "log.flush.interval.messages=1", "log.flush.scheduler.interval.ms=3600000")
 		ns.create(t0, 1, 2)
 		ns.appendFive(t0)
-		if log := ns.log(2, t0); log.EndOffset() != 5 || log.Flusher.SyncedOffset() != 5 {
-			t.Errorf("the follower's log ends at %d and is synced to %d, want 5 for both", log.EndOffset(), log.Flusher.SyncedOffset())
+		if log := ns.log(2, t0); log.EndOffset() != 5 || log.Durability.End() != 5 {
+			t.Errorf("the follower's log ends at %d and is durable to %d, want 5 for both", log.EndOffset(), log.Durability.End())
 		}
 		if hw := ns.log(1, t0).HighWatermark(); hw != 5 {
 			t.Errorf("high watermark %d, want 5", hw)

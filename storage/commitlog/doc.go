@@ -18,6 +18,7 @@
 //	partition.metadata               the topic's id
 //	gracchus-damage.json             the damage that waits for its repair, if any
 //	gracchus-holes                   how far the holes reach that the log has got from another log, if any
+//	gracchus-journal-<16 hex digits> an empty file, by whose number the log finds its entries in the journal
 //	gracchus-tiered                  if this empty file exists, older records may be in remote storage
 //	gracchus-end-unknown             if this empty file exists, remote storage may have records past the log's end
 //
@@ -32,9 +33,9 @@
 // # Parts
 //
 // A [Log] appends, truncates, closes and reports its offsets. Its parts do the rest: [Reader], [Metadata], [Producers], [Flusher],
-// [Limit], [Tier], [Retention], [Compactor] and [Checker]. [Open] loads a log and recovers it after a crash. The parts share a core,
-// with the locks mu and syncMu. An error from its status.fail stops the log for good, whereas one from status.storageError fails only
-// that call. A [Transfer] moves a log to another directory while it is in use. All logs of a broker share one [FileCache].
+// [Durability], [Limit], [Tier], [Retention], [Compactor] and [Checker]. [Open] loads a log and recovers it after a crash. The parts share
+// a core, with the locks mu and syncMu. An error from its status.fail stops the log for good, whereas one from status.storageError fails
+// only that call. A [Transfer] moves a log to another directory while it is in use. All logs of a broker share one [FileCache].
 //
 // # Tiered storage
 //
@@ -53,9 +54,12 @@
 //
 // # Durability
 //
-// When an append returns, its data is in the kernel's page cache: killing the process loses
-// nothing. [Flusher.Sync] makes it survive a power loss; flush.messages=1 does so before each
-// acknowledgement. Appends that wait at the same time share one fsync. Below the synced offset, the records
-// are durable. Below the recovery point, their indexes are too, and recovery after a crash starts there. The offsets of
-// records that a power loss has taken are not used again; see [Limit] and [Log.AppendGap].
+// When an append returns, its data is in the kernel's page cache: killing the process loses nothing. A record is "durable" once it
+// survives a power loss. [Flusher.Sync] makes it so in the log's own files, and callers that wait at the same time share one fsync.
+// Below the synced offset, the records are durable there. Below the recovery point, their indexes are too, and recovery after a crash
+// starts there.
+//
+// The log of a durable topic also hands each append to the journal of its log directory; see [Durability]. After a crash, a "replay"
+// appends the batches from the journal that the log lacks (replay.go). In any other topic, a power loss can take acknowledged records.
+// Their offsets are not used again; see [Limit] and [Log.AppendGap].
 package commitlog

@@ -19,7 +19,7 @@ type Durability struct {
 
 	end       atomic.Int64 // the records below it are durable, even if they are not synced; changed with runMu held
 	requested atomic.Int64 // the records below it are durable, or on their way
-	announced atomic.Int64 // the result of End at the last call of TakeNews
+	hasNews   atomic.Bool  // End may have risen since the last call of TakeNews
 	isClosed  atomic.Bool  // a sync has found the log closed, so nothing more becomes durable
 
 	runMu sync.Mutex // guards the fields below; never held during I/O
@@ -115,6 +115,7 @@ func (d *Durability) raise(offset int64) {
 		end = max(end, d.runTo)
 	}
 	d.end.Store(end)
+	d.hasNews.Store(true)
 }
 
 // Sync implements journal.Log. Unlike Flusher.Sync, it succeeds on a disk that is too full for the log's metadata: a recovery finds the
@@ -143,10 +144,9 @@ func (d *Durability) Sync() error {
 	return nil
 }
 
-// TakeNews reports whether End has changed since the last call, and for which partition. Call it when the journal announces the log.
+// TakeNews reports whether End may have risen since the last call, and for which partition. Call it when the journal announces the log.
 func (d *Durability) TakeNews() (tp protocol.TopicPartition, hasNews bool) {
-	end := d.End()
-	if hasNews = d.announced.Swap(end) != end; hasNews {
+	if hasNews = d.hasNews.Swap(false); hasNews {
 		d.status.observer.OffsetsMoved() // the checkpoint of the high watermark depends on End
 	}
 	return d.status.partition, hasNews

@@ -96,6 +96,5 @@ func (d *Durability) leave() error {
 	d.runTo = 0
 	d.end.Store(0)
 	d.requested.Store(0)
-	d.announced.Store(0)
 	return nil
 }

@@ -11,8 +11,6 @@ import (
 const (
 	// trimWorkers is how many logs a trim syncs at a time. The file system combines the syncs that wait together.
 	trimWorkers = 32
-	// manyLogs is the number of logs from which a trim first writes the whole file system back. Their syncs then find little to do.
-	manyLogs = 64
 	// maxTrimInterval applies to a journal that fills slowly.
 	maxTrimInterval = 5 * time.Minute
 )
@@ -76,9 +74,6 @@ func (j *Journal) trimSoon() {
 
 // SyncLogs syncs many logs, and waits for that. After an error, the journal has failed or is stopped.
 func (j *Journal) SyncLogs(logs []Log) error {
-	if len(logs) > manyLogs {
-		_ = j.cfg.FS.WriteBack(j.cfg.Dir) // only saves time; after an error of the disk, the syncs fail too
-	}
 	async.ForEach(len(logs), trimWorkers, func(i int) {
 		if j.stopped.Load() {
 			return
