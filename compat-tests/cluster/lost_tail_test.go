@@ -66,6 +66,7 @@ func startLostTail(t *testing.T, brokers int, replicas []int32, settings ...stri
 		"share.coordinator.state.topic.num.partitions=3", fmt.Sprint("share.coordinator.state.topic.replication.factor=", brokers),
 		"share.coordinator.state.topic.min.isr=1", "group.share.min.heartbeat.interval.ms=100", "group.share.heartbeat.interval.ms=500",
 		"auto.leader.rebalance.enable=false", "transaction.state.log.num.partitions=1", fmt.Sprint("transaction.state.log.replication.factor=", brokers),
+		"gracchus.durable=false",
 	}})
 	awaitBrokers(t, c)
 	if brokers > 1 { // in a cluster with transactions, a further empty batch follows each gap

@@ -23,7 +23,7 @@ func TestMixedGaps(t *testing.T) {
 	c := harness.StartCluster(t, harness.ClusterOptions{Brokers: 2, Session: steadySession, Properties: []string{
 		"offsets.topic.num.partitions=1", "offsets.topic.replication.factor=2", "transaction.state.log.num.partitions=1",
 		"transaction.state.log.replication.factor=2", "unclean.leader.election.enable=true", "log.cleaner.backoff.ms=100",
-		"replica.fetch.backoff.ms=100", "auto.leader.rebalance.enable=false",
+		"replica.fetch.backoff.ms=100", "auto.leader.rebalance.enable=false", "gracchus.durable=false",
 	}})
 	awaitBrokers(t, c)
 	w := &gapWorld{t: t, cluster: c}

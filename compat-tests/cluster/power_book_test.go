@@ -17,9 +17,13 @@ import (
 //   - No offset is given to two records.
 //   - Nobody sees a record of a transaction whose producer has not asked for the commit.
 //   - No producer is fenced in two starts after a failure.
+//   - Each record of the relay topic is forwarded exactly once.
+//   - Nothing is lost, and no loss is reported.
+//
+// With gracchus.durable=false, these rules replace the last one:
+//
 //   - doctor warns of losses. The reports have each lost record by its offset, and each transaction that has lost a part by its id.
 //   - A topic with flush.messages=1 loses nothing. A transaction that has only such topics stays whole.
-//   - Each record of the relay topic is forwarded exactly once.
 
 // powerWrite is a transaction, or some records of a plain producer.
 type powerWrite struct {

@@ -17,7 +17,7 @@ import (
 // state, it knows offsets that the changelog has lost. The test needs the right to mount file systems.
 func TestStreamsAfterPowerFailure(t *testing.T) {
 	t.Parallel()
-	site := startPoweredSite(t, 1, streamsapp.BrokerProperties(streamsSession)...)
+	site := startPoweredSite(t, 1, append(streamsapp.BrokerProperties(streamsSession), "gracchus.durable=false")...)
 	w := &poweredStreams{t: t, site: site, app: streamsapp.App{ID: "counter", Brokers: site.cluster.Addrs(), Protocol: "streams"}}
 	admin := client(t, site.cluster.Addrs())
 	create(t, admin, w.app.Input(), streamsapp.Partitions, 1, nil)

@@ -27,10 +27,13 @@ func TestPowerFailures(t *testing.T) {
 	failures := harness.FromEnvironment(t, "CLUSTER_FAULTS", 2)
 	seed := harness.FromEnvironment(t, "CLUSTER_SEED", int(rand.Int32()))
 	t.Logf("CLUSTER_SEED=%d", seed)
-	for name, brokers := range map[string]int{"one broker": 1, "three brokers": 3} {
+	for name, c := range map[string]struct {
+		brokers int
+		mayLose bool
+	}{"one broker": {1, false}, "three brokers": {3, false}, "not durable": {1 + seed%2*2, true}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := startPowerWorld(t, brokers, rand.New(rand.NewPCG(uint64(seed), uint64(brokers))))
+			w := startPowerWorld(t, c.brokers, c.mayLose, rand.New(rand.NewPCG(uint64(seed), uint64(c.brokers))))
 			w.check()
 			w.site.sync() // the groups must keep their first offsets
 			for n := 1; n <= failures && !t.Failed(); n++ {
@@ -44,7 +47,7 @@ func TestPowerFailures(t *testing.T) {
 				w.check()
 			}
 			w.logCounts()
-			if failures >= 10 && len(w.book.lost) == 0 {
+			if c.mayLose && failures >= 10 && len(w.book.lost) == 0 {
 				t.Error("no record was lost, so the test shows nothing")
 			}
 		})
@@ -71,12 +74,16 @@ type powerWorld struct {
 	writers []*powerWriter
 	readers *readers
 	counts  map[string]int
+
+	allowsNoLoss bool // no report excuses a loss
 }
 
-func startPowerWorld(t *testing.T, brokers int, random *rand.Rand) *powerWorld {
+func startPowerWorld(t *testing.T, brokers int, mayLose bool, random *rand.Rand) *powerWorld {
 	// A failure can take the record with which a member has left. Its successor then waits for the end of that session.
-	site := startPoweredSite(t, brokers, "group.min.session.timeout.ms=1000", fmt.Sprint("group.share.session.timeout.ms=", quickSession.Milliseconds()))
+	site := startPoweredSite(t, brokers, "group.min.session.timeout.ms=1000", fmt.Sprint("group.share.session.timeout.ms=", quickSession.Milliseconds()),
+		fmt.Sprint("gracchus.durable=", !mayLose), "gracchus.log.journal.bytes=1048576") // small, so that failures hit its trims too
 	w := newPowerWorld(t, site, random)
+	w.allowsNoLoss = !mayLose
 	w.createTopic(syncedTopic, "flush.messages=1")
 	for _, name := range []string{"java", "franz", "librdkafka", "sarama", "kcat"} {
 		w.readers.add(&reader{group: name, client: name, topics: []string{eventsTopic, paymentsTopic, syncedTopic}, quick: true}, powerPartitions)
@@ -180,6 +187,10 @@ func (w *powerWorld) check() {
 	sent := w.book.snapshot()
 	logs := w.readLogs(func(logs *powerLogs) error { return logs.checkHasLatest(sent) })
 	reports := w.takeReports()
+	if w.allowsNoLoss && len(reports) > 0 {
+		t.Errorf("%d losses are reported, such as %+v", len(reports), reports[0])
+		reports = nil
+	}
 	w.complain(w.book.judge(sent, logs, reports))
 	w.checkReaders(logs)
 	w.counts["reports"] += len(reports)

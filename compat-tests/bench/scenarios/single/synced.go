@@ -2,6 +2,7 @@ package single
 
 import (
 	"github.com/gracchus-mq/gracchus/compat-tests/bench/crowd"
+	"github.com/gracchus-mq/gracchus/compat-tests/bench/results"
 	"github.com/gracchus-mq/gracchus/compat-tests/bench/runner"
 	"github.com/gracchus-mq/gracchus/compat-tests/bench/setup"
 )
@@ -13,7 +14,7 @@ const (
 )
 
 // SyncedScenario measures how many batches a broker acknowledges if it must sync each one first. The same load without
-// flush.messages=1 shows the price of that.
+// a sync shows the price of that.
 func SyncedScenario(b *runner.Bench) error {
 	b.InMemory = b.Scale.Diskless
 	b.StartAll()
@@ -27,11 +28,13 @@ func SyncedScenario(b *runner.Bench) error {
 		b.Progress.At(i, len(loads), l.Name)
 		topic := b.Topic()
 		synced := l.Name != Unsynced
-		configs := map[string]string{}
-		if synced {
-			configs["flush.messages"] = "1"
-		}
-		for _, c := range b.Running {
+		for subject, c := range b.Running {
+			configs := map[string]string{}
+			if synced {
+				configs["flush.messages"] = "1"
+			} else if subject == results.Ours {
+				configs["gracchus.durable"] = "false"
+			}
 			if err := setup.CreateTopicWith(c.Addr(), l.Partitions, topic, configs); err != nil {
 				return err
 			}
