@@ -28,6 +28,8 @@ func TestInspect(t *testing.T) {
 	write("/logs/orders-0/00000000000000000005.log", "") // retention has deleted its records
 	write("/logs/orders-1/00000000000000000000.log", "")
 	write("/logs/orders-1/partition.metadata", "\x00\x00") // after a power failure
+	write("/logs/orders-2/00000000000000000000.log", "")   // its records are only in the journal
+	write("/logs/orders-2/gracchus-journal-0123456789abcdef", "")
 	write("/logs/gone-0.0123456789abcdef0123456789abcdef-delete/partition.metadata", "")
 	write("/logs/lost+found/x", "")
 	found, err := Inspect(mem, "/logs")
@@ -37,6 +39,7 @@ func TestInspect(t *testing.T) {
 	want := []InspectedPartition{
 		{TopicPartition: protocol.TopicPartition{Topic: "orders"}, ID: id, Epoch: 17},
 		{TopicPartition: protocol.TopicPartition{Topic: "orders", Partition: 1}, Epoch: -1, Empty: true},
+		{TopicPartition: protocol.TopicPartition{Topic: "orders", Partition: 2}, Epoch: -1},
 	}
 	if found.BrokerID != 3 || found.ClusterID != "abc" || !slices.Equal(found.Partitions, want) || len(found.Ignored) != 2 {
 		t.Errorf("found %+v, want %+v", found, want)

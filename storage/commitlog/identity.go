@@ -51,13 +51,17 @@ func ReplaceTopicID(fsys vfs.FS, dir string, id protocol.TopicID) error {
 }
 
 // NeverHadRecords reports whether a log that is not open ends at offset 0: its only segment, if any, begins at 0 and is empty.
-// It goes by the size of the file, so it returns false for a preallocated segment even if that has no records.
+// It goes by the size of the file, so it returns false for a preallocated segment even if that has no records. It also returns
+// false for a log that uses the journal, which can have the only copy of the records.
 func NeverHadRecords(fsys vfs.FS, dir string) (bool, error) {
 	entries, err := fsys.ReadDir(dir)
 	if err != nil {
 		return false, err
 	}
 	for _, e := range entries {
+		if parseJournalIDFile(e.Name()) != 0 {
+			return false, nil
+		}
 		if f, ok := parseFileName(e.Name()); ok && f.suffix == logSuffix {
 			info, err := e.Info()
 			if err != nil {
