@@ -133,6 +133,22 @@ func TestResetOffsetsAcrossAGap(t *testing.T) {
 	})
 }
 
+func TestConsumeCountsBackAcrossAGap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := useBroker(t, "gracchus.durable=false")
+		succeed(t, "", "topic", "create", "t", "--partitions", "1")
+		succeed(t, "a\nb\n", "produce", "t")
+		if err := logOf(t, c, "t").Flusher.Sync(2); err != nil {
+			t.Fatal(err)
+		}
+		losePower(t, c)
+		expectValues(t, "a\nb\n", "--offset", "-10")
+		succeed(t, "c\nd\n", "produce", "t")
+		expectValues(t, "d\n", "--offset", "-1")
+		expectValues(t, "b\nc\nd\n", "--offset", "-3")
+	})
+}
+
 func TestGapIsNoDeadLetter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := useBroker(t, "gracchus.durable=false")

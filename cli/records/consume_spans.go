@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
@@ -54,7 +55,7 @@ func (r spanFinder) spans(ctx context.Context, lister offsetLister) ([]records.S
 	if err != nil {
 		return nil, err
 	}
-	firstOffset, err := r.chooseFirstOffset(ctx, starts)
+	firstOffset, err := r.chooseFirstOffset(ctx, admin.Logs{Starts: starts, Ends: ends})
 	if err != nil {
 		return nil, err
 	}
@@ -112,9 +113,9 @@ func (r spanFinder) checkPartitionsExist(ends kadm.ListedOffsets) error {
 // firstOffsetFunc returns where the reading of a partition begins. o names the partition, and o.At is its end offset.
 type firstOffsetFunc func(o kadm.Offset) (int64, error)
 
-// chooseFirstOffset returns the firstOffsetFunc that the flags ask for. starts has the log start offsets.
-func (r spanFinder) chooseFirstOffset(ctx context.Context, starts kadm.ListedOffsets) (firstOffsetFunc, error) {
-	start := func(o kadm.Offset) int64 { return starts[o.Topic][o.Partition].Offset }
+// chooseFirstOffset returns the firstOffsetFunc that the flags ask for.
+func (r spanFinder) chooseFirstOffset(ctx context.Context, logs admin.Logs) (firstOffsetFunc, error) {
+	start := func(o kadm.Offset) int64 { return logs.Starts[o.Topic][o.Partition].Offset }
 	fromStart := func(o kadm.Offset) (int64, error) { return start(o), nil }
 	fromEnd := func(o kadm.Offset) (int64, error) { return o.At, nil }
 	f := r.flags
@@ -137,19 +138,22 @@ func (r spanFinder) chooseFirstOffset(ctx context.Context, starts kadm.ListedOff
 	if err != nil {
 		return nil, exit.Usagef("--offset %q is not accepted; it takes a number, -N for N records before the end, earliest or latest", f.offset)
 	}
-	return func(o kadm.Offset) (int64, error) { return resolveOffset(n, start(o), o) }, nil
+	if n < 0 {
+		gaps := logs.Gaps(ctx, r.Client.Client)
+		return func(o kadm.Offset) (int64, error) {
+			return max(gaps[o.Topic][o.Partition].Shift(o.At, n), start(o)), nil
+		}, nil
+	}
+	return func(o kadm.Offset) (int64, error) { return n, checkOffset(n, start(o), o) }, nil
 }
 
-// resolveOffset returns the offset that "--offset n" means in a partition. A negative n counts back from the end.
-func resolveOffset(n, start int64, end kadm.Offset) (int64, error) {
-	if n < 0 {
-		return max(end.At+n, start), nil
-	}
+// checkOffset returns an error if the offset n lies outside of a partition.
+func checkOffset(n, start int64, end kadm.Offset) error {
 	if n < start || n > end.At {
 		message := fmt.Sprintf("partition %d of topic %s has the offsets %d to %d, not %d", end.Partition, end.Topic, start, end.At, n)
-		return 0, &explain.Error{Text: message, Err: kerr.OffsetOutOfRange}
+		return &explain.Error{Text: message, Err: kerr.OffsetOutOfRange}
 	}
-	return n, nil
+	return nil
 }
 
 // offsetsAtTime returns the first offset of each partition since the time in a flag.
