@@ -125,6 +125,9 @@ func (p *Partition) Log() (*commitlog.Log, error) {
 	return r.log, nil
 }
 
+// HasInSyncFollowers reports whether a produce with acks=all must wait for another broker.
+func (p *Partition) HasInSyncFollowers() bool { return len(p.roleState.Load().maximalISR()) > 1 }
+
 // MinInSync returns how many replicas of the partition must be in sync, so that producers with acks=all
 // can write: min.insync.replicas, or all replicas if there are fewer. It is 0 if the partition has no
 // role here.

@@ -14,6 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 func fetchInEpoch(replicaID, epoch int32, offset int64) *kmsg.FetchRequest {
@@ -173,6 +174,36 @@ func TestAcks1WaitsForFollowersWhileTheLeaderCanBeEvicted(t *testing.T) {
 				w := newWorldWith(t, server.Config{}, func(d *Deps) { d.Evictions = failover })
 				w.lead("t", 1, 0, self, 2)
 				script(w, failover)
+			})
+		})
+	}
+}
+
+func TestShortTimeOutOfAcksAll(t *testing.T) {
+	const syncTime = 20 * time.Millisecond
+	for name, c := range map[string]struct {
+		replicas []int32
+		after    time.Duration
+		want     error
+	}{
+		"does not apply to the leader's own disk": {[]int32{self}, syncTime, nil},
+		"applies to followers":                    {[]int32{self, 2}, time.Millisecond, kerr.RequestTimedOut},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				w.lead("t", 1, 0, c.replicas...)
+				w.produce("t", 0, batch(1, 1)) // the first append needs more syncs
+				w.disk.Delay(func(call vfstest.Call) time.Duration {
+					if call.Op == vfstest.OpSync {
+						return syncTime
+					}
+					return 0
+				})
+				defer w.disk.Delay(nil)
+				req := produceOne("t", 0, replica.AcksAll, batch(1, 1))
+				req.TimeoutMillis = 1
+				w.expectAfter(c.after, c.want, 9, req, nil)
 			})
 		})
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -146,7 +145,7 @@ func (p *produceCall) respond(r *server.Request) error {
 		r.NoResponse()
 	case p.wait != nil:
 		queued := r.Queue(p.response.response)
-		timeout, patience := p.waitLimits(p.req.acks, time.Duration(p.req.timeoutMS)*time.Millisecond)
+		timeout, patience := p.waitLimits()
 		p.wait.begin(queued, p.hints, timeout, patience)
 	default:
 		r.Send(p.response.response)

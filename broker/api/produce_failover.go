@@ -28,18 +28,22 @@ func (h *produce) needsFollowers(part *replica.Partition, result *replica.Append
 	return h.evictions.Unconfirmed() || !part.Committer.AcknowledgeNow(result, h.evictions.EvictionTimeout() > 0)
 }
 
-// minSyncWait is how long a produce with acks=1 may wait at least, besides its wait for a late follower. Its client expects no wait, and
-// may have sent any time-out.
+// minSyncWait is how long a produce may wait at least for this broker's own disk. Clients choose their time-out for the wait for followers.
+// Where they expect none, they may send any time-out.
 const minSyncWait = 5 * time.Second
 
-// waitLimits returns how long a produce waits at most, and when it excuses the followers. That patience is 0 if it never does. If the
+// waitLimits returns how long the produce waits at most, and when it excuses the followers. That patience is 0 if it never does. If the
 // leader were the one that is cut off, it would be unconfirmed by then.
-func (h *produce) waitLimits(acks int16, requested time.Duration) (timeout, patience time.Duration) {
-	if acks != replica.AcksLeader {
+func (p *produceCall) waitLimits() (timeout, patience time.Duration) {
+	requested := time.Duration(p.req.timeoutMS) * time.Millisecond
+	switch {
+	case p.req.acks == replica.AcksLeader:
+		patience = p.evictions.EvictionTimeout()
+		return max(requested, patience+minSyncWait), patience
+	case p.wait.hasFollowers:
 		return requested, 0
 	}
-	patience = h.evictions.EvictionTimeout()
-	return max(requested, patience+minSyncWait), patience
+	return max(requested, minSyncWait), 0
 }
 
 // excuseFollowers completes the waits of a partition, unless this broker may have been replaced.

@@ -31,6 +31,8 @@ type produceWait struct {
 	timeLeft   time.Duration // until the time-out, from when the timer fires
 	step       time.Duration // the longest that the timer runs
 	released   bool
+
+	hasFollowers bool // one of the partitions has in-sync followers
 }
 
 // partitionWait is one partition of a produceWait.
@@ -63,6 +65,7 @@ func (w *produceWait) add(p *replica.Partition, notify notifyFunc, offset int64,
 		return false
 	}
 	w.partitions[i].cancel = cancel
+	w.hasFollowers = w.hasFollowers || p.HasInSyncFollowers()
 	return true
 }
 

@@ -52,6 +52,7 @@ type world struct {
 	t               testing.TB
 	settings        *config.Settings
 	view            *cluster.View
+	disk            *vfstest.Faults // unused if the test names a log directory
 	store           *storage.Store
 	replicas        *replica.Replicas
 	groups          *group.Coordinator
@@ -115,7 +116,8 @@ func newWorldOn(t testing.TB, tier replica.RemoteReader, limits server.Config, e
 	w.settings, _, err = config.Parse(given)
 	check("settings")
 	w.topics = &fakeTopics{w: w, own: map[string]map[string]string{}}
-	var fsys vfs.FS = vfstest.NewMem()
+	w.disk = vfstest.NewFaults(vfstest.NewMem())
+	var fsys vfs.FS = w.disk
 	if given["log.dirs"] != "/data" {
 		fsys = vfs.OS()
 	}
