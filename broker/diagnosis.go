@@ -11,6 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker/internal/reporter"
 	"github.com/gracchus-mq/gracchus/broker/web"
+	"github.com/gracchus-mq/gracchus/storage"
 )
 
 // diagnosis returns what only this broker knows about itself, for gracchus doctor and the console.
@@ -26,13 +27,15 @@ func (p *parts) diagnosis() diagnose.Local {
 	}
 	for _, d := range p.store.Directories.Health() {
 		l.Disks = append(l.Disks, diagnose.Disk{
-			Broker:  p.id,
-			Path:    d.Path,
-			Total:   d.Total,
-			Free:    d.Free,
-			Err:     d.Err,
-			Hangs:   d.Hangs,
-			Longest: d.Longest,
+			Broker:   p.id,
+			Path:     d.Path,
+			Total:    d.Total,
+			Free:     d.Free,
+			Err:      d.Err,
+			Hangs:    d.Hangs,
+			Longest:  d.Longest,
+			SyncTime: d.SyncTime,
+			Volatile: p.isVolatile(d),
 		})
 	}
 	l.Damage = append(p.store.Damage.Current(), p.store.Damage.Ended()...)
@@ -63,4 +66,12 @@ func (p *parts) diagnosis() diagnose.Local {
 		l.OpenFiles = int64(open)
 	}
 	return l
+}
+
+// isVolatile returns the value for diagnose.Disk.Volatile. It does not touch a disk that has failed or hangs.
+func (p *parts) isVolatile(d storage.DirHealth) bool {
+	if d.Err != nil || d.Hangs || p.env.IsInMemory == nil {
+		return false
+	}
+	return p.settings.Topic(nil).Durable && p.env.IsInMemory(d.Path)
 }

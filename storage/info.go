@@ -95,6 +95,8 @@ type DirHealth struct {
 	Hangs       bool
 	// Longest is the time of the longest write or fsync in the last minutes.
 	Longest time.Duration
+	// SyncTime is the median time of the journal's syncs in the last minutes.
+	SyncTime time.Duration
 }
 
 // Health returns the state of all log directories. It never waits for a disk that hangs.
@@ -103,7 +105,8 @@ func (ds Directories) Health() []DirHealth {
 	for _, d := range ds {
 		h := DirHealth{Path: d.path, Err: d.err(), Hangs: d.Hangs()}
 		h.Free, h.Total = d.diskSize()
-		const maximum = 1 // the 100% quantile
+		const median, maximum = 0.5, 1
+		h.SyncTime = time.Duration(d.journal.SyncTimes.Recent().Quantile(median))
 		h.Longest = time.Duration(max(d.writeTimes.Recent().Quantile(maximum), d.syncTimes.Recent().Quantile(maximum)))
 		all = append(all, h)
 	}

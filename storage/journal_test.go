@@ -326,3 +326,22 @@ func TestCleanStopLeavesNoJournal(t *testing.T) {
 		openDurable(t, disk, "2").wantValues("a b")
 	})
 }
+
+func TestHealthHasTheTimeOfTheJournalsSyncs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const syncTime = 80 * time.Millisecond
+		s := openDurable(t, vfstest.NewMem(), "1")
+		s.faults.Delay(func(c vfstest.Call) time.Duration {
+			if c.Op == vfstest.OpSync && c.Name == journalPath {
+				return syncTime
+			}
+			return 0
+		})
+		defer s.faults.Delay(nil)
+		s.append("a", 0)
+		time.Sleep(time.Second)
+		if got := s.Directories.Health()[0].SyncTime; (got - syncTime).Abs() > syncTime/4 {
+			t.Errorf("a sync takes %v, want about %v", got, syncTime)
+		}
+	})
+}

@@ -103,8 +103,13 @@ var (
 		"Shorten `retention.ms` of the largest topics, delete topics, or enlarge the disk. "+
 			"For tiered topics, bring the store back if it is away, and shorten `local.retention.ms`.")
 	CheckSlowDisk = brokerChecks.add("slow-disk", eitherLevel,
-		"A write has taken a second or more in the last minutes. It is a failure while writes are pending and none completes.",
+		"In the last minutes, a write has taken a second or more, or half of the journal's syncs have taken 50 ms or more. "+
+			"It is a failure while writes are pending and none completes.",
 		"Check the disk, and what else uses it. Or move partitions to another disk.")
+	CheckVolatileDisk = brokerChecks.add("volatile-disk", onlyWarning,
+		"A log directory is on tmpfs or ramfs, which ignore syncs, and the broker's topics are durable by default. "+
+			"The check cannot see a disk or a hypervisor that ignores syncs.",
+		"Put the log directory on a disk. If its records may be lost, set `gracchus.durable=false` for the broker.")
 	CheckDamagedFiles = brokerChecks.add("damaged-files", onlyFailure,
 		"A broker has found [damage](damage.md) in its files, also in those of internal topics, and has not repaired it yet. "+
 			"Or no replica has the records intact.",

@@ -119,17 +119,21 @@ func TestBrokers(t *testing.T) {
 func TestDisks(t *testing.T) {
 	const gb = 1e9
 	expect(t, Disks([]Disk{
-		{Broker: 1, Path: "/good", Total: 100 * gb, Free: 50 * gb, Longest: time.Millisecond},
+		{Broker: 1, Path: "/good", Total: 100 * gb, Free: 50 * gb, Longest: time.Millisecond, SyncTime: 49 * time.Millisecond},
 		{Broker: 1, Path: "/unknown", Total: -1, Free: -1},
 		{Broker: 1, Path: "/failed", Total: -1, Free: -1, Err: errors.New("input/output error")},
 		{Broker: 1, Path: "/hangs", Total: -1, Free: -1, Hangs: true},
 		{Broker: 2, Path: "/slow", Total: 100 * gb, Free: 50 * gb, Longest: 2340 * time.Millisecond},
+		{Broker: 2, Path: "/syncs", Total: -1, Free: -1, SyncTime: 50 * time.Millisecond},
+		{Broker: 2, Path: "/memory", Total: -1, Free: -1, Volatile: true},
 		{Broker: 2, Path: "/low", Total: 100 * gb, Free: 5.25 * gb},
 		{Broker: 2, Path: "/full", Total: 100 * gb, Free: 12_345},
 	}),
 		"failure failed-disk: Log directory /failed of broker 1 has failed: input/output error. -> Repair the disk, then restart broker 1.",
 		"failure slow-disk: Log directory /hangs of broker 1 hangs: writes are pending, and none completes. -> Check the disk, its controller and, if it is remote, the network to it.",
 		"warning slow-disk: Log directory /slow of broker 2 is slow: a write took 2.3s. -> Find out what else uses the disk, or move some partitions to another one.",
+		"warning slow-disk: Log directory /syncs of broker 2 is slow: a sync usually takes 50ms, and each acknowledgement waits for one. -> Find out what else uses the disk, or use a faster one. For topics whose newest records may be lost, set gracchus.durable=false.",
+		"warning volatile-disk: Log directory /memory of broker 2 is in memory and ignores syncs: a reboot deletes all its records. -> Put the log directory on a disk. If its records may be lost, set gracchus.durable=false for the broker.",
 		"warning full-disk: Log directory /low of broker 2 is almost full: 5.25 GB of 100 GB are free. -> Shorten retention.ms of the largest topics, or enlarge the disk. For tiered topics, bring the store back if it is away, and shorten local.retention.ms.",
 		"failure full-disk: Log directory /full of broker 2 is full: 12.3 kB of 100 GB are free. -> Delete topics that nobody needs, shorten retention.ms of the largest ones, or enlarge the disk. For tiered topics, bring the store back if it is away, and shorten local.retention.ms.",
 	)

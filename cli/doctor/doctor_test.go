@@ -60,9 +60,12 @@ func examineThrough(t *testing.T, server string, timeout time.Duration, dial fun
 	return r
 }
 
-// dependsOnMachine reports whether a busy or small machine can cause a problem.
+// dependsOnMachine reports whether a busy or small machine can cause a problem, or one with its temporary files in memory.
 func dependsOnMachine(p diagnose.Problem) bool {
-	return p.Check.String() == "slow-disk" || p.Check.String() == "open-files" || p.Check.String() == "zookeeper" && p.Level == diagnose.Warning
+	if p.Check.String() == "zookeeper" {
+		return p.Level == diagnose.Warning
+	}
+	return slices.Contains([]string{"slow-disk", "volatile-disk", "open-files"}, p.Check.String())
 }
 
 // roomLeft is a part of the report if the disk is not almost full.

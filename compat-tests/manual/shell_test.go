@@ -30,6 +30,7 @@ type shell struct {
 
 // enter prepares the namespaces. $1 becomes /tmp, and $2 is the program. Both may be in the machine's /tmp.
 // The reader's folder is a file system of its own, because gracchus doctor warns if the machine's disk is almost full.
+// An overlay covers that tmpfs, because doctor also warns of a tmpfs.
 const enter = `mkdir "$1/.bin" "$1/.steps" "$1/reader"
 touch "$1/.bin/gracchus"
 mount --bind "$2" "$1/.bin/gracchus"
@@ -37,6 +38,8 @@ mount --rbind "$1" /tmp
 ip link set lo up
 hostname localhost
 mount -t tmpfs -o size=4g,mode=755 tmpfs /tmp/reader
+mkdir /tmp/reader/{lower,upper,work}
+mount -t overlay -o lowerdir=/tmp/reader/lower,upperdir=/tmp/reader/upper,workdir=/tmp/reader/work overlay /tmp/reader
 cd /tmp/reader
 echo entered
 exec bash`

@@ -34,6 +34,8 @@ type Env struct {
 	// If FileID is nil or fails, a broker that starts after a crash waits until the ZooKeeper session of the previous
 	// process expires. The broker then also treats its logs as if the host had rebooted.
 	FileID func(path string) (string, error)
+	// IsInMemory reports whether the file system of a path keeps its files only in memory. It can be nil.
+	IsInMemory func(path string) bool
 	// Hostname returns the name by which other hosts reach this host.
 	Hostname func(ctx context.Context) string
 	// OpenZooKeeperStore opens the store of the embedded ZooKeeper, a plain file at path.
@@ -56,9 +58,10 @@ func New(logger *slog.Logger) Env {
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return dial.DialContext(ctx, "tcp", address)
 		},
-		Resolve:  net.DefaultResolver.LookupHost,
-		FileID:   fileID,
-		Hostname: hostname,
+		Resolve:    net.DefaultResolver.LookupHost,
+		FileID:     fileID,
+		IsInMemory: isInMemory,
+		Hostname:   hostname,
 		OpenZooKeeperStore: func(path string) (zkserver.Store, error) {
 			return zkserver.OpenBolt(path)
 		},
