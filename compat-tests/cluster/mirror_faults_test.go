@@ -256,11 +256,16 @@ func (r *mirrorRound) mend() {
 }
 
 // cutWithoutTrace removes the end of partition 0 from a broker that is down. It also sets the checkpoints back, which would
-// show the loss, and make Gracchus skip the lost offsets.
+// show the loss, and make Gracchus skip the lost offsets. And it voids the log's entries in the journal.
 func cutWithoutTrace(t *testing.T, m *harness.Member, topic string) {
 	t.Helper()
 	dir := replicaDir(m, topic, 0)
 	truncateLog(t, dir, 9, 10)
+	journalIDs, err := filepath.Glob(filepath.Join(dir, "gracchus-journal-*"))
+	require(t, "find the log's id in the journal", err)
+	for _, file := range journalIDs {
+		require(t, "remove the log's id in the journal", os.Remove(file))
+	}
 	entry := regexp.MustCompile(`(?m)^(` + regexp.QuoteMeta(topic) + ` 0) \d+$`)
 	for _, name := range []string{"replication-offset-checkpoint", "recovery-point-offset-checkpoint"} {
 		file := filepath.Join(filepath.Dir(dir), name)

@@ -37,6 +37,7 @@ func TestPowerLossUnderKafka(t *testing.T) {
 	zooKeeper := harness.StartZooKeeper(t)
 	c := harness.StartCluster(t, harness.ClusterOptions{Brokers: 4, Kafka: []int{1}, First: []int{1}, Own: harness.Ensemble{zooKeeper}, Session: mixedSession, Properties: []string{
 		"auto.leader.rebalance.enable=false", "replica.high.watermark.checkpoint.interval.ms=200",
+		"gracchus.durable=false", // the journal would bring the records back
 	}})
 	admin := client(t, c.Addrs())
 	req := kmsg.NewPtrCreateTopicsRequest()
