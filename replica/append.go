@@ -222,7 +222,7 @@ func (req *AppendRequest) write(log commitlog.Writer, b record.Batch, leaderEpoc
 	case relayStateWriter, syncPointWriter:
 		return log.AppendOwn(b, leaderEpoch)
 	}
-	return log.AppendAsLeader(b, leaderEpoch, req.Origin)
+	return log.WithHold(req.Hold).AppendAsLeader(b, leaderEpoch, req.Origin)
 }
 
 // flush applies flush.messages: the log is synced when that many of its records are not on the disk yet.

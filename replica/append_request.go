@@ -1,6 +1,9 @@
 package replica
 
-import "github.com/gracchus-mq/gracchus/protocol/record"
+import (
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/journal"
+)
 
 // AppendRequest describes who appends and which acknowledgement is required.
 type AppendRequest struct {
@@ -23,6 +26,8 @@ type AppendRequest struct {
 	// DefersCover lets the append return before its offsets are covered (cover.go), so that the appends to many partitions share
 	// one write. The high watermark waits in any case. With acks=1, the caller must check AppendResult.NeedsCover.
 	DefersCover bool
+	// Hold, if it is set, puts off the journal's sync. The caller releases it after its last append.
+	Hold *journal.Hold
 
 	// endsTransaction, if set, reports whether a batch ends a transaction. Such a batch is written even to a full disk.
 	endsTransaction func(record.Batch) bool

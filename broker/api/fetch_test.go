@@ -238,7 +238,7 @@ func TestProducedTogetherIsFetchedTogether(t *testing.T) {
 		w.lead("t", 3, 0)
 		c := w.dial(w.brokers)
 		defer c.Close()
-		for partition := range int32(3) { // the first record of a log waits for its offset limit, and is then committed by itself
+		for partition := range int32(3) { // the first record of a log needs syncs of its own
 			w.produce("t", partition, batch(1, 1))
 		}
 		req := fetchFirst("t", 3)

@@ -16,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/security/quota"
+	"github.com/gracchus-mq/gracchus/storage/journal"
 )
 
 // firstProduceWithHints is the first version whose errors name the current leader (KIP-951).
@@ -50,6 +51,7 @@ type produceCall struct {
 	firstErr      error
 	wakeups       replica.Wakeups // the delayed fetches that the appends have woken
 	fewWakeups    [2]func()       // the initial backing array of wakeups, which saves an allocation
+	hold          journal.Hold
 	// verifyErrs has the errors of the partitions that could not be verified as part of the transaction; see verify.
 	verifyErrs map[protocol.TopicPartition]error
 	// describedRecords is the number of invalid records that the response describes.
@@ -85,6 +87,7 @@ func (h *produce) handle(ctx context.Context, r *server.Request) error {
 			p.produceToTopic(ctx)
 		}
 	}
+	p.hold.Release()
 	p.response.end(p.hints.nodes)
 	if p.faultable != nil {
 		p.response.response.Interceptor = p.faultable.interceptor()
@@ -105,7 +108,8 @@ func (p *produceCall) setAppendOptions(r *server.Request) {
 		ProduceVersion: r.Header.Version,
 		Acks:           p.req.acks,
 		Wakeups:        &p.wakeups,
-		DefersCover:    true, // lets all partitions of the request share one write of the journal; see produceToPartition
+		Hold:           &p.hold, // lets all partitions of the request share one sync of the journal
+		DefersCover:    true,    // produceToPartition makes the response wait instead
 	}
 	// Another broker may exceed max.message.bytes, for example with a dead letter. It asks for that with a special transactional id.
 	fromOtherBroker := p.appendOptions.Writer == replica.OtherBroker

@@ -42,7 +42,7 @@ func (l *Log) AppendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.
 func (w Writer) AppendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.Origin) (AppendInfo, error) {
 	w.log.mu.Lock()
 	defer w.log.mu.Unlock()
-	return w.log.appendAsLeader(b, leaderEpoch, o, w.priority)
+	return w.log.appendAsLeader(b, leaderEpoch, o, w)
 }
 
 // AppendVersion2Marker is AppendAsLeader for the commit or abort marker of a version 2 transaction (KIP-1228). It refuses a
@@ -52,14 +52,14 @@ func (w Writer) AppendVersion2Marker(b record.Batch, leaderEpoch int32) (info Ap
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	err = l.Producers.state.GuardVersion2Marker(b, func() (err error) {
-		info, err = l.appendAsLeader(b, leaderEpoch, record.Coordinator, w.priority)
+		info, err = l.appendAsLeader(b, leaderEpoch, record.Coordinator, w)
 		return err
 	})
 	return info, err
 }
 
 // appendAsLeader is AppendAsLeader for a caller that holds mu.
-func (l *Log) appendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.Origin, p Priority) (AppendInfo, error) {
+func (l *Log) appendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.Origin, w Writer) (AppendInfo, error) {
 	if err := l.status.checkOpen(); err != nil {
 		return AppendInfo{}, err
 	}
@@ -80,13 +80,13 @@ func (l *Log) appendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.
 			Duplicate:      true,
 		}, nil
 	}
-	if err := l.appender.checkSpace(p, len(b)); err != nil {
+	if err := l.appender.checkSpace(w.priority, len(b)); err != nil {
 		return AppendInfo{}, err
 	}
 	b.SetBaseOffset(l.offsets.end.Load())
 	b.SetLeaderEpoch(leaderEpoch)
 	l.Metadata.beginEpoch(leaderEpoch, b.BaseOffset())
-	return l.appender.write(b, batchRange{first: b.BaseOffset(), last: b.LastOffset(), maxTimestamp: b.MaxTimestamp()}, p)
+	return l.appender.write(b, batchRange{first: b.BaseOffset(), last: b.LastOffset(), maxTimestamp: b.MaxTimestamp()}, w)
 }
 
 // AppendOwn is AppendAsLeader for one or more batches that this broker has built, and that have no
@@ -123,7 +123,7 @@ func (w Writer) AppendOwn(batches []byte, leaderEpoch int32) (AppendInfo, error)
 		return AppendInfo{}, fmt.Errorf("append to %s: %w", l.status.partition, record.ErrTruncated)
 	}
 	l.Metadata.beginEpoch(leaderEpoch, end)
-	return l.appender.write(batches, span, w.priority)
+	return l.appender.write(batches, span, w)
 }
 
 // batchRange describes the batches of one append.

@@ -70,7 +70,7 @@ func (w Writer) AppendAsFollower(batches []byte, leaderEpoch int32) (AppendInfo,
 	if hasHigherEpoch && span.firstEpoch >= 0 && end == l.Reader.loadedEnd.Load() {
 		l.Checker().distrustEpochsAbove(span.firstEpoch)
 	}
-	return l.appender.write(batches[:span.bytes], span, w.priority)
+	return l.appender.write(batches[:span.bytes], span, w)
 }
 
 // isEmptyInsideFirstBatch reports whether the log is empty, and its end offset lies inside the first batch of span.

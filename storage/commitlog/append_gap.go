@@ -33,7 +33,7 @@ func (l *Log) AppendGap(upTo int64, leaderEpoch int32) error {
 		}
 		l.Metadata.beginEpoch(leaderEpoch, end)
 		span := batchRange{first: end, last: b.LastOffset(), maxTimestamp: record.NoTimestamp}
-		if _, err := l.appender.write(b, span, Unblocking); err != nil {
+		if _, err := l.appender.write(b, span, l.WithPriority(Unblocking)); err != nil {
 			return err
 		}
 	}

@@ -37,7 +37,7 @@ func (a *appender) checkSpace(p Priority, bytes int) error {
 // A full disk must fail the append without stopping the log. The steps that need disk space therefore come first: the
 // metadata files, a new segment, and the batches. The later updates, such as index entries, can stay in memory until
 // there is space.
-func (a *appender) write(batches []byte, span batchRange, p Priority) (AppendInfo, error) {
+func (a *appender) write(batches []byte, span batchRange, w Writer) (AppendInfo, error) {
 	if err := a.dir.cache.awaitDescriptors(); err != nil {
 		return AppendInfo{}, a.status.storageError("append", err)
 	}
@@ -58,7 +58,7 @@ func (a *appender) write(batches []byte, span batchRange, p Priority) (AppendInf
 			return AppendInfo{}, a.status.failUnlessFull("noting a hole", err)
 		}
 	}
-	if err := a.writeToFile(s, batches, position, p); err != nil {
+	if err := a.writeToFile(s, batches, position, w.priority); err != nil {
 		return AppendInfo{}, err
 	}
 	records, err := a.updateState(s, batches, position)
@@ -70,7 +70,7 @@ func (a *appender) write(batches []byte, span batchRange, p Priority) (AppendInf
 	// These two stores make the batches visible to readers.
 	s.size.Store(position + int64(len(batches)))
 	a.offsets.end.Store(span.last + 1)
-	a.durability.afterAppend(pending, batches)
+	a.durability.afterAppend(pending, batches, w.hold)
 	a.limit.noteAppend(records, span.last+1)
 	return AppendInfo{
 		FirstOffset:    span.first,

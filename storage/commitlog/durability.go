@@ -85,12 +85,12 @@ func (d *Durability) beforeAppend(end int64) appendState {
 }
 
 // afterAppend hands the batches to the journal. The caller holds mu.
-func (d *Durability) afterAppend(s appendState, batches []byte) {
+func (d *Durability) afterAppend(s appendState, batches []byte, hold *journal.Hold) {
 	switch {
 	case s.mustSync:
 		d.journal.SyncSoon(d)
 	case s.isOn:
-		d.journal.Add(d, s.span, batches)
+		d.journal.Add(d, s.span, batches, hold)
 	}
 }
 

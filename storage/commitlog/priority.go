@@ -1,5 +1,7 @@
 package commitlog
 
+import "github.com/gracchus-mq/gracchus/storage/journal"
+
 // Priority decides how much of the reserve an append may use, so that the appends which help to free space still succeed when
 // the disk is full. The constants go from low to high, and each priority leaves a part of the reserve to the higher ones.
 type Priority int8
@@ -39,7 +41,14 @@ func (unknownSpace) Release(Priority, error) bool { return false }
 type Writer struct {
 	log      *Log
 	priority Priority
+	hold     *journal.Hold // may be nil
 }
 
 // WithPriority returns a Writer.
-func (l *Log) WithPriority(p Priority) Writer { return Writer{l, p} }
+func (l *Log) WithPriority(p Priority) Writer { return Writer{log: l, priority: p} }
+
+// WithHold returns a Writer whose appends may wait for the release of h before they become durable.
+func (w Writer) WithHold(h *journal.Hold) Writer {
+	w.hold = h
+	return w
+}

@@ -77,7 +77,7 @@ func (r replay) run() error {
 			}
 			isCompared = true
 		}
-		if _, err := l.appender.write(missing, span, RemoteMetadata); err != nil { // the highest priority
+		if _, err := l.appender.write(missing, span, l.WithPriority(RemoteMetadata)); err != nil { // the highest priority
 			return err
 		}
 	}

@@ -103,25 +103,33 @@ func (j *Journal) Begin() error {
 }
 
 // Add makes an append durable in the background, and then calls Config.Announce. It copies the batches, and never waits for the
-// disk. A log must add its appends in their order.
-func (j *Journal) Add(log Log, s Span, batches []byte) {
+// disk. A log must add its appends in their order. hold may be nil.
+func (j *Journal) Add(log Log, s Span, batches []byte, hold *Hold) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch {
 	case len(batches) > maxEntryBytes:
 		j.syncSoon(log)
-	case j.ring == nil || int64(len(j.open.bytes)+entryHeaderSize+len(batches)) > min(maxGroupBytes, j.ring.capacity/4):
+	case j.ring == nil || len(j.open.bytes)+entryHeaderSize+len(batches) > j.groupLimit():
 		j.Overflows.Inc()
 		j.syncSoon(log)
 	default:
 		j.open.add(log, s, batches)
-		j.commitSoon()
+		if hold != nil && len(j.open.bytes) < j.groupLimit()/4 { // a large request must not fill the group
+			hold.add(j)
+		} else {
+			j.commitSoon()
+		}
 	}
 }
+
+// groupLimit returns the most bytes that a group may have. The caller holds mu.
+func (j *Journal) groupLimit() int { return int(min(maxGroupBytes, j.ring.capacity/4)) }
 
 // Wait returns when isDone is true. It asks again whenever something has become durable.
 func (j *Journal) Wait(isDone func() bool) error {
 	for !isDone() {
+		j.commitOpenGroup() // the caller may have a Hold
 		j.mu.Lock()
 		if j.progress == nil {
 			j.progress = make(chan struct{})

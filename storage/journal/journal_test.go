@@ -88,7 +88,7 @@ func (f *fakeLog) Sync() error {
 
 func (l *lab) add(log *fakeLog, batches []byte) {
 	to := log.end.Add(1)
-	l.Add(log, Span{Log: log.id, From: to - 1, To: to}, batches)
+	l.Add(log, Span{Log: log.id, From: to - 1, To: to}, batches, nil)
 }
 
 // commit appends a record in a group of its own.
