@@ -32,6 +32,7 @@ type storedCluster struct {
 	dir       string
 	killed    bool // the archive is one after kill -9
 	zookeeper string
+	overrides []string                // further properties of all brokers
 	brokers   map[int]*harness.Broker // the latest processes
 }
 
@@ -51,6 +52,7 @@ func (c *storedCluster) start(ids ...int) {
 		o.Properties = append(o.Properties, fmt.Sprint("broker.id=", id), "log.retention.ms=-1", "log.cleaner.backoff.ms=200",
 			"transaction.state.log.num.partitions=1", "gracchus.faults.enable=true", "gracchus.shutdown.linger.ms=0",
 			"gracchus.failover.timeout.ms=10000", "controlled.shutdown.max.retries=1")
+		o.Properties = append(o.Properties, c.overrides...)
 		if id == 1 {
 			o.Properties = append(o.Properties, "gracchus.zookeeper.listen="+c.zookeeper)
 		} else {
