@@ -133,7 +133,9 @@ func (rc *recovery) durableBelow() int64 {
 	if rc.options.lostNothing() {
 		return math.MaxInt64
 	}
-	if rc.options.WasDurable { // the recovery point can be far behind, because it also needs the indexes
+	// The recovery point can be far behind, because it also needs the indexes. Only a durable topic stores no high watermark beyond its
+	// durable records. WasDurable alone does not show that, because it also holds for any log that has acknowledged nothing.
+	if rc.options.WasDurable && rc.options.Config.IsDurable() {
 		return max(rc.options.RecoveryPoint, rc.journaled.syncedBelow(rc.options.HighWatermark))
 	}
 	return rc.options.RecoveryPoint
