@@ -107,12 +107,13 @@ func (c *checkpoints) removeStale(tp protocol.TopicPartition) error {
 }
 
 // survivesTruncation reports whether the saved entries of a log that has just been truncated are still valid. A recovery point that
-// is too low is valid, because recovery then only checks more records. The high watermark is not compared: a truncation does
-// not rewrite its file.
+// is too low is valid, because recovery then only checks more records. So is a high watermark that is too low. If either were too
+// high, a recovery would take later appends for durable, and their loss for damage.
 func (c *checkpoints) survivesTruncation(pl *partitionLog) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return pl.savedOffsets[recoveryPoints] <= pl.checkpointOffset(recoveryPoints) &&
+		pl.savedOffsets[highWatermarks] <= pl.checkpointOffset(highWatermarks) &&
 		pl.savedOffsets[logStarts] == pl.checkpointOffset(logStarts) &&
 		pl.savedOffsets[cleanerOffsets] == pl.checkpointOffset(cleanerOffsets)
 }

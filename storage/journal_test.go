@@ -314,6 +314,18 @@ func TestFollowerStoresNoHighWatermarkBeyondItsDurableRecords(t *testing.T) {
 	})
 }
 
+func TestPowerFailureAfterATruncationOfCommittedRecordsIsNoLoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openDurable(t, vfstest.NewMem(), "1")
+		s.appendAll("a b c")
+		s.commit()
+		must(t, s.log.TruncateTo(1))
+		s = openDurable(t, s.cutPower(), "2")
+		s.wantValues("a")
+		s.wantEvidence(lostNothing)
+	})
+}
+
 func TestCleanStopLeavesNoJournal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openDurable(t, vfstest.NewMem(), "1")

@@ -90,5 +90,5 @@ func (d *directory) checkpointAfterTruncation(tp protocol.TopicPartition) error 
 	if pl != nil && d.online() && d.checkpoints.survivesTruncation(pl) {
 		return nil
 	}
-	return d.checkpoints.update(recoveryPoints, logStarts, cleanerOffsets)
+	return d.checkpoints.updateAll()
 }
