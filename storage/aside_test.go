@@ -249,10 +249,19 @@ func TestPowerLossWhileSettingAside(t *testing.T) {
 
 func TestHighWatermarkIsSavedBeforeSettingAside(t *testing.T) {
 	c := newAsideCase(t)
+	var seen []int64 // the stored high watermark at each change of a file with records that are set aside
+	c.faults.Inject(func(call vfstest.Call) error {
+		if !call.Op.Changes() || !strings.Contains(call.Name, asidePrefix) {
+			return nil
+		}
+		saved, err := ReadSavedOffsets(c.disk, "/a")
+		seen = append(seen, saved.HighWatermarks[asidePartition])
+		return err
+	})
 	c.check(c.log.SetAsideAndTruncateTo(8, false))
-	saved, err := ReadSavedOffsets(c.disk, "/a")
-	if got := saved.HighWatermarks[asidePartition]; err != nil || got != 20 {
-		t.Errorf("the checkpoint has %d, error %v; want 20", got, err)
+	c.faults.Inject(nil)
+	if got := slices.Compact(seen); !slices.Equal(got, []int64{20}) {
+		t.Errorf("the checkpoint has %v, want only 20", got)
 	}
 }
 
