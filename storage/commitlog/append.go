@@ -42,7 +42,7 @@ func (l *Log) AppendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.
 func (w Writer) AppendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.Origin) (AppendInfo, error) {
 	w.log.mu.Lock()
 	defer w.log.mu.Unlock()
-	return w.log.appendAsLeader(b, leaderEpoch, o, w)
+	return w.appendAsLeader(b, leaderEpoch, o)
 }
 
 // AppendVersion2Marker is AppendAsLeader for the commit or abort marker of a version 2 transaction (KIP-1228). It refuses a
@@ -52,14 +52,15 @@ func (w Writer) AppendVersion2Marker(b record.Batch, leaderEpoch int32) (info Ap
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	err = l.Producers.state.GuardVersion2Marker(b, func() (err error) {
-		info, err = l.appendAsLeader(b, leaderEpoch, record.Coordinator, w)
+		info, err = w.appendAsLeader(b, leaderEpoch, record.Coordinator)
 		return err
 	})
 	return info, err
 }
 
 // appendAsLeader is AppendAsLeader for a caller that holds mu.
-func (l *Log) appendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.Origin, w Writer) (AppendInfo, error) {
+func (w Writer) appendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.Origin) (AppendInfo, error) {
+	l := w.log
 	if err := l.status.checkOpen(); err != nil {
 		return AppendInfo{}, err
 	}

@@ -22,7 +22,10 @@ func journalIDFile(number uint64) string { return fmt.Sprintf("%s%016x", journal
 
 // parseJournalIDFile returns 0 for any other name.
 func parseJournalIDFile(name string) uint64 {
-	digits, _ := strings.CutPrefix(name, journalIDPrefix)
+	digits, hasPrefix := strings.CutPrefix(name, journalIDPrefix)
+	if !hasPrefix {
+		return 0
+	}
 	number, err := strconv.ParseUint(digits, 16, 64)
 	if err != nil || journalIDFile(number) != name {
 		return 0

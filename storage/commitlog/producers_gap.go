@@ -37,5 +37,5 @@ func (w Writer) AppendMarkerOf(firstOffset int64, marker record.Batch, leaderEpo
 	if p, known := l.Producers.state.Producer(marker.ProducerID()); !known || p.TxnFirstOffset != firstOffset {
 		return AppendInfo{}, ErrTransactionEnded
 	}
-	return l.appendAsLeader(marker, leaderEpoch, record.Coordinator, w)
+	return w.appendAsLeader(marker, leaderEpoch, record.Coordinator)
 }
