@@ -10,10 +10,10 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
-// The reports are in the embedded ZooKeeper here, which loses its power too.
 // notDurable is the setting, for a topic or a broker, with which a power failure takes acknowledged records.
 var notDurable = map[string]string{"gracchus.durable": "false"}
 
+// The reports are in the embedded ZooKeeper here, which loses its power too.
 func TestReportsOfLossesSurviveFurtherPowerFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(1, 1))

@@ -261,9 +261,7 @@ func cutWithoutTrace(t *testing.T, m *harness.Member, topic string) {
 	t.Helper()
 	dir := replicaDir(m, topic, 0)
 	truncateLog(t, dir, 9, 10)
-	journalIDs, err := filepath.Glob(filepath.Join(dir, "gracchus-journal-*"))
-	require(t, "find the log's id in the journal", err)
-	for _, file := range journalIDs {
+	for _, file := range glob(t, dir, "gracchus-journal-*") {
 		require(t, "remove the log's id in the journal", os.Remove(file))
 	}
 	entry := regexp.MustCompile(`(?m)^(` + regexp.QuoteMeta(topic) + ` 0) \d+$`)
