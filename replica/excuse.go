@@ -2,8 +2,8 @@ package replica
 
 import "time"
 
-// repeatedExcuseTime is how long an excuse holds at least if the one before it is no older. Otherwise a link that flaps would stop the
-// producers again and again.
+// repeatedExcuseTime keeps a link that flaps from stopping the producers again and again. If two excuses begin within this time, the
+// second one holds for at least this time.
 const repeatedExcuseTime = 30 * time.Second
 
 // excuse lets a leader acknowledge records with acks=1 without its followers, because one of them is late. It is immutable.

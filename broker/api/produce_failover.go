@@ -28,12 +28,12 @@ func (h *produce) needsFollowers(part *replica.Partition, result *replica.Append
 	return h.evictions.Unconfirmed() || !part.Committer.AcknowledgeNow(result, h.evictions.EvictionTimeout() > 0)
 }
 
-// minSyncWait is how long a produce may wait at least for this broker's own disk. Clients choose their time-out for the wait for followers.
-// Where they expect none, they may send any time-out.
+// minSyncWait is the least time that a produce gets for the sync of this broker's own disk. The time-out in a request is meant for
+// followers, so a client that expects no wait for them may send a very short one.
 const minSyncWait = 5 * time.Second
 
-// waitLimits returns how long the produce waits at most, and when it excuses the followers. That patience is 0 if it never does. If the
-// leader were the one that is cut off, it would be unconfirmed by then.
+// waitLimits returns the produce's time-out, and the time after which it excuses late followers. patience is 0 if it never excuses them.
+// Otherwise it is the eviction timeout, because a leader that is cut off is unconfirmed by then.
 func (p *produceCall) waitLimits() (timeout, patience time.Duration) {
 	requested := time.Duration(p.req.timeoutMS) * time.Millisecond
 	switch {

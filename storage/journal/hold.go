@@ -3,7 +3,8 @@ package journal
 import "slices"
 
 // Hold lets the appends of one request share a group. Otherwise the first one would start a commit, and the others would wait for a second
-// sync. It holds no other caller up: anybody's commit takes its entries along. The zero value is ready, and it serves one goroutine.
+// sync. A Hold delays no other caller, and the commit of another caller also writes its entries. The zero value is ready to use. It is
+// not safe for concurrent use.
 type Hold struct {
 	first  *Journal // apart from the others, so that most requests allocate nothing
 	others []*Journal
