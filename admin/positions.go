@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
@@ -84,6 +85,17 @@ func QueuesBeyondEnd(queues []diagnose.Queue) (beyond []diagnose.Position) {
 		}
 	}
 	return beyond
+}
+
+// WithoutLastGaps removes the positions in a gap at the end of their log. Clients see that log end before the gap, but its next record
+// comes after it.
+func WithoutLastGaps(ctx context.Context, client *kgo.Client, positions []diagnose.Position) []diagnose.Position {
+	topics := map[string]bool{}
+	for _, p := range positions {
+		topics[p.Topic] = true
+	}
+	gaps := listGaps(ctx, client, topics)
+	return lists.WithoutFunc(positions, func(p diagnose.Position) bool { return p.Offset <= gaps[p.Topic][p.Partition].Skip(p.End) })
 }
 
 // WithoutCopies removes the positions (offsets of groups) in topics that a mirror copies. There an offset beyond the end is no fault,

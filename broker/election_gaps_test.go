@@ -18,10 +18,10 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// The sizes of gaps. A modest one ends at an offset limit, and a guessed one has a billion offsets for each missed epoch.
+// A quiet partition gets a guess of 100,000 offsets for each missed leader epoch. The scripts miss at most ten.
 const (
-	modestGap  = 20_000
-	guessedGap = 1_000_000_000
+	leastGuess    = 100_000
+	greatestGuess = 1_100_000
 )
 
 // TestGapsOfElections has scripts like those of TestLostDisks. In the end, no offset may have been acknowledged twice.
@@ -44,7 +44,7 @@ func TestGapsOfElections(t *testing.T) {
 		"a replica outside of the ISR takes over": func(c *lostDisks) {
 			c.loseWhatOnlyTheISRHad()
 			c.startInOrder(1, 2, 3)
-			c.wantNextOffset(15, modestGap)
+			c.wantNextOffset(leastGuess, greatestGuess)
 			c.wantLosses(replicastatus.PowerFailure)
 		},
 		"that replica loses its power as soon as it knows its gap": func(c *lostDisks) {
@@ -86,7 +86,7 @@ func TestGapsOfElections(t *testing.T) {
 			c.startInOrder(1, 3)
 			c.awaitWait(true, 2)
 			c.electUnclean()
-			c.wantNextOffset(15, modestGap)
+			c.wantNextOffset(leastGuess, greatestGuess)
 			c.acknowledged = c.acknowledged[:10]
 		},
 		"two unclean elections in a row": func(c *lostDisks) {
@@ -94,11 +94,11 @@ func TestGapsOfElections(t *testing.T) {
 			c.startInOrder(3)
 			c.electUnclean()
 			c.setMinInSync(1)
-			c.wantNextOffset(guessedGap, 20*guessedGap)
+			c.wantNextOffset(leastGuess, greatestGuess)
 			c.stopInOrder(3)
 			c.startInOrder(2)
 			c.electUnclean()
-			c.wantNextOffset(21*guessedGap, 40*guessedGap)
+			c.wantNextOffset(21*leastGuess, 40*leastGuess)
 			c.destroyed[c.acknowledged[15]] = true
 		},
 		"the leader of the second has missed fewer epochs than that of the first": func(c *lostDisks) {
@@ -119,7 +119,7 @@ func TestGapsOfElections(t *testing.T) {
 			c.stopInOrder(3)
 			c.startInOrder(2)
 			c.electUnclean()
-			c.wantNextOffset(c.acknowledged[11].offset+1, 40*guessedGap)
+			c.wantNextOffset(c.acknowledged[11].offset+1, 40*leastGuess)
 			c.destroyed[c.acknowledged[11]] = true
 		},
 		"the leader of an unclean election is killed before its gap": func(c *lostDisks) {
@@ -143,7 +143,8 @@ func TestGapsOfElections(t *testing.T) {
 			c.awaitLeader(3)
 			c.Nodes[2].PowerOff(c.Random(1))
 			c.startInOrder(3, 1, 2)
-			c.wantGuessedGap()
+			c.wantNextOffset(2*leastGuess, greatestGuess)
+			c.wantLosses(replicastatus.UncleanElection, replicastatus.PowerFailure)
 		},
 		"the loss cannot be recorded for a while": func(c *lostDisks) {
 			c.allowLosses(c.Nodes[0], false)
@@ -154,7 +155,7 @@ func TestGapsOfElections(t *testing.T) {
 				c.Violation("the partition serves although its loss is not recorded")
 			}
 			c.allowLosses(c.Nodes[0], true)
-			c.wantNextOffset(10, modestGap)
+			c.wantNextOffset(leastGuess, greatestGuess)
 			c.wantLosses(replicastatus.PowerFailure)
 		},
 		"the disks are full": func(c *lostDisks) {
@@ -167,7 +168,16 @@ func TestGapsOfElections(t *testing.T) {
 			for _, n := range c.Nodes {
 				n.Disk.SetCapacity(1 << 40)
 			}
-			c.wantNextOffset(10, modestGap)
+			c.wantNextOffset(leastGuess, greatestGuess)
+		},
+		"all disks are lost, and only ZooKeeper knows how far the logs had come": func(c *lostDisks) {
+			const end = 5_000_000
+			c.loseAllDisksAt(end)
+			c.wantNextOffset(end, 4*end)
+		},
+		"the same with short logs": func(c *lostDisks) {
+			c.loseAllDisksAt(10)
+			c.wantNextOffset(leastGuess, greatestGuess)
 		},
 		"an empty disk loses its power before it gets its roles": func(c *lostDisks) {
 			c.restartWithoutRoles("/a")
@@ -191,7 +201,7 @@ func TestGapsOfElections(t *testing.T) {
 			c.kill(c.Nodes[0])
 			c.shorten(c.Nodes[0], 0.95)
 			c.startInOrder(1)
-			c.wantNextOffset(12, modestGap)
+			c.wantNextOffset(leastGuess, greatestGuess)
 			if ofGap := c.Nodes[0].MainLog(0).Metadata.EpochAt(11); ofGap <= epoch {
 				c.Violation("the lost record had epoch %d, and the gap has %d", epoch, ofGap)
 			}
@@ -219,7 +229,7 @@ func TestDepartedReplicas(t *testing.T) {
 			c.Nodes[1].Boots++
 			c.moveWithVolume(1)
 			c.startInOrder(2)
-			c.wantNextOffset(11, modestGap)
+			c.wantNextOffset(11, 11)
 		},
 		"nothing was written since": func(c *lostDisks) {
 			c.stopInOrder(3, 2)
@@ -314,6 +324,20 @@ func (c *lostDisks) restartWithoutRoles(dir string) {
 	c.awaitWait(false, 2)
 }
 
+// loseAllDisksAt lets partition 0 reach an offset, kills all brokers two seconds later, and starts them with empty disks.
+func (c *lostDisks) loseAllDisksAt(end int64) {
+	c.wantNil(c.leaderOf(0).MainLog(0).AppendGap(end, c.partition(1).LeaderEpoch))
+	c.wantNextOffset(end, end)
+	time.Sleep(2 * time.Second)
+	for _, n := range c.Nodes {
+		c.kill(n)
+	}
+	for _, n := range c.Nodes {
+		c.wipe(n, "/a")
+	}
+	c.startInOrder(1, 2, 3)
+}
+
 // allLose is a power failure after which each broker has this share of its logs.
 func (c *lostDisks) allLose(share float64) {
 	for _, n := range c.Nodes {
@@ -362,7 +386,7 @@ func (c *lostDisks) crashDuringSuccession(victim *simulator.Node) {
 	})
 	victim.PowerOff(c.Random(1))
 	c.startInOrder(victim.ID)
-	c.wantNextOffset(15, modestGap)
+	c.wantNextOffset(leastGuess, greatestGuess)
 }
 
 // wantNextOffset writes a record to partition 0 as soon as that is possible. Its offset must be in a range.
@@ -381,7 +405,7 @@ func (c *lostDisks) wantNextOffset(lowest, highest int64) {
 func (c *lostDisks) wantGuessedGap() {
 	c.awaitLeader(3)
 	c.setMinInSync(1)
-	c.wantNextOffset(guessedGap, 20*guessedGap)
+	c.wantNextOffset(leastGuess, greatestGuess)
 	c.wantLosses(replicastatus.UncleanElection)
 }
 

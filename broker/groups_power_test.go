@@ -46,10 +46,13 @@ func (s *groupSite) must(err error) {
 	}
 }
 
-func (s *groupSite) sync(topic string) {
+func (s *groupSite) sync(topics ...string) {
 	for _, n := range s.Nodes {
-		log, _ := n.Broker().Parts().Store.Log(protocol.TopicPartition{Topic: topic})
-		s.must(log.Flusher.Sync(log.EndOffset()))
+		for tp, log := range n.Broker().Parts().Store.Logs() {
+			if slices.Contains(topics, tp.Topic) {
+				s.must(log.Flusher.Sync(log.EndOffset()))
+			}
+		}
 	}
 }
 
@@ -94,11 +97,11 @@ func (s *groupSite) commit(group string, offset int64) {
 	s.must(kadm.NewClient(s.client).CommitAllOffsets(s.t.Context(), group, offsets))
 }
 
-// The coordinator loses the whole group, or its later epochs. A static member has restarted just before.
+// The coordinator loses the whole group, or its later epochs.
 func TestMembersRejoinAfterAPowerFailure(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"classic", "consumer"} {
-		for _, lost := range []string{"group", "epochs", "restart"} {
+		for _, lost := range []string{"group", "epochs"} {
 			t.Run(kind+" "+lost, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) { testMembersRejoin(t, kind, lost) })
 			})
@@ -113,9 +116,6 @@ func testMembersRejoin(t *testing.T, kind, lost string) {
 		if kind == "consumer" {
 			options = append(options, kgo.ServerSideBalancer())
 		}
-		if lost == "restart" {
-			options = append(options, kgo.InstanceID("static"))
-		}
 		member := s.Client(options...)
 		time.Sleep(10 * time.Second)
 		return member
@@ -124,14 +124,8 @@ func testMembersRejoin(t *testing.T, kind, lost string) {
 	if lost != "group" {
 		s.sync(protocol.ConsumerOffsetsTopic)
 	}
-	if lost == "restart" {
-		member.Close()
-		time.Sleep(time.Minute) // its session ends
-		member = join()
-	} else {
-		join().Close()
-		time.Sleep(10 * time.Second)
-	}
+	join().Close()
+	time.Sleep(10 * time.Second)
 	listed, err := kadm.NewClient(s.client).ListGroupsByType(t.Context(), []string{kind})
 	if err != nil || len(listed) != 1 {
 		t.Fatalf("the groups of the type %s are %v, error %v", kind, listed, err)
@@ -214,20 +208,6 @@ func TestShareAndStreamsMembersWithLostEpochsRejoin(t *testing.T) {
 	})
 }
 
-func TestFirstCommitSurvivesAPowerFailure(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		s := startGroupSite(t, 3)
-		s.commit("g", 3)
-		s.commit("g", 7)
-		s.losePower()
-		offsets, err := kadm.NewClient(s.client).FetchOffsets(t.Context(), "g")
-		if got, found := offsets.Lookup("t", 0); err != nil || !found || got.At != 3 {
-			t.Errorf("the offsets are %v, error %v; want the first commit, 3", offsets, err)
-		}
-	})
-}
-
 func TestLagLeavesOutAGap(t *testing.T) {
 	t.Parallel()
 	for _, brokers := range []int{1, 3} {
@@ -250,6 +230,7 @@ func testLagLeavesOutAGap(t *testing.T, brokers int) {
 		_, err := kadm.NewClient(s.client).AlterShareGroupOffsets(t.Context(), "queue-"+name, start)
 		s.must(err)
 	}
+	s.sync(protocol.ConsumerOffsetsTopic, protocol.ShareGroupStateTopic)
 	s.losePower()
 	groups, err := admin.ListGroups(t.Context(), s.client)
 	s.must(err)

@@ -55,7 +55,7 @@ func TestSetBack(t *testing.T) {
 			if c.epochOfBroker1() == epoch {
 				c.Violation("broker 1 leads again in epoch %d", epoch)
 			}
-			c.wantNextOffset(guessedGap, 21*guessedGap)
+			c.wantNextOffset(leastGuess, greatestGuess)
 		},
 		"only a replica may object": func(c *lostDisks) {
 			c.objectToBroker1(9)

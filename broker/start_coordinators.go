@@ -13,10 +13,6 @@ import (
 // buildCoordinators builds the coordinators. From then on they learn which partitions of their topics
 // this broker leads.
 func (p *parts) buildCoordinators(context.Context) (err error) {
-	// Transactions must know which topics have flush.messages=1. flushedTopics caches that until a configuration changes.
-	flushedTopics := coordinators.NewFlushedTopics(p.view, p.configs.SyncsEachRecord)
-	p.configs.OnTopicChange(flushedTopics.Forget)
-	p.configs.OnBrokerChange(flushedTopics.ForgetAll)
 	p.coordinators, err = coordinators.New(coordinators.Deps{
 		BrokerID:       p.id,
 		Config:         p.cfg,
@@ -32,7 +28,6 @@ func (p *parts) buildCoordinators(context.Context) (err error) {
 		MayReturn:      p.review.MayReturn,
 		CreateTopic:    p.createInternalTopic,
 		NextProducerID: p.producerIDs.Next,
-		FlushedTopics:  flushedTopics,
 		RecordLosses:   p.losses.Record,
 		Logger:         p.levels.Logger,
 	})

@@ -102,6 +102,7 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 		Throttles:          throttles,
 		MoveRate:           moveRate,
 		RecordLosses:       p.losses.Record,
+		OffsetBounds:       p.offsetBounds,
 		StoreLostTails:     p.storeLostTails,
 		ResendRoles:        p.dirFailures.RequestRoles,
 		Logger:             p.levels.Logger(replicaLogger),

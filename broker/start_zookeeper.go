@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/users"
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/internal/java/jvm"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -120,6 +121,12 @@ func (p *parts) startGenerations(context.Context) error {
 		p.generations.Start()
 	}
 	return nil
+}
+
+// offsetBounds returns the bounds that a broker has stored with its generations, or nil.
+func (p *parts) offsetBounds(ctx context.Context, broker int32) (*replicastatus.OffsetBounds, error) {
+	stored, err := p.zk.Brokers.Generations(ctx, broker)
+	return stored.Bounds, err
 }
 
 func (p *parts) register(ctx context.Context) error {

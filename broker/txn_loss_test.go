@@ -18,6 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
+	"github.com/gracchus-mq/gracchus/storage/journal"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
@@ -28,36 +29,36 @@ type lossyTxns struct {
 	client *simulator.TxnClient
 }
 
-// These list the topics that have flush.messages=1. With mixedTopics, the transaction log loses nothing, and t is an ordinary topic.
+// durability has the setting gracchus.durable of the brokers, which the internal topics follow, and that of the topics t and u.
+type durability struct{ brokers, t, u bool }
+
 var (
-	mixedTopics   = []string{"u"}
-	flushedTopics = []string{"t", "u"}
+	allDurable  = durability{brokers: true, t: true, u: true}
+	allButT     = durability{brokers: true, u: true}
+	onlyTAndU   = durability{t: true, u: true}
+	noneDurable = durability{}
 )
 
 // withLossyTxns runs a test for both versions of transactions, on one broker and on three.
-func withLossyTxns(t *testing.T, flushed []string, test func(*lossyTxns)) {
+func withLossyTxns(t *testing.T, durable durability, test func(*lossyTxns)) {
 	for _, brokers := range []int{1, 3} {
 		for _, version := range []int{1, 2} {
 			t.Run(fmt.Sprintf("brokers=%d,version=%d", brokers, version), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { test(startLossyTxns(t, brokers, version, flushed)) })
+				synctest.Test(t, func(t *testing.T) { test(startLossyTxns(t, brokers, version, durable)) })
 			})
 		}
 	}
 }
 
-func startLossyTxns(t *testing.T, brokers, version int, flushed []string) *lossyTxns {
+func startLossyTxns(t *testing.T, brokers, version int, durable durability) *lossyTxns {
 	c := simulator.Start(t, simulator.Brokers(brokers), simulator.Property("transaction.state.log.num.partitions", "1"),
-		simulator.Property("gracchus.durable", "false"))
+		simulator.Property("gracchus.durable", fmt.Sprint(durable.brokers)))
 	x := &lossyTxns{Cluster: c, t: t, client: simulator.NewTxnClient(c, "till", "readers")}
 	x.client.Version2 = version == 2
-	for _, topic := range []string{"t", "u"} {
-		config := map[string]string{}
-		switch {
-		case !slices.Contains(flushed, topic):
-		case version == 1: // the two settings do the same
-			config["flush.messages"] = "1"
-		default:
-			config["gracchus.durable"] = "true"
+	for topic, isDurable := range map[string]bool{"t": durable.t, "u": durable.u} {
+		config := map[string]string{"gracchus.durable": fmt.Sprint(isDurable)}
+		if isDurable && version == 1 { // the two settings do the same
+			config = map[string]string{"gracchus.durable": "false", "flush.messages": "1"}
 		}
 		x.must(simulator.CreateSpreadTopic(x.client.Wire, topic, int32(brokers), config))
 	}
@@ -208,11 +209,11 @@ func (x *lossyTxns) awaitSettledGaps() {
 
 var (
 	ordinaryPartition = simulator.TxnPartitions[0]
-	flushedPartition  = simulator.TxnPartitions[2]
+	durablePartition  = simulator.TxnPartitions[2]
 )
 
 func TestLostAbortMarker(t *testing.T) {
-	withLossyTxns(t, mixedTopics, func(x *lossyTxns) {
+	withLossyTxns(t, allButT, func(x *lossyTxns) {
 		x.must(x.client.Fill("aborted", 2))
 		x.sync()
 		x.must(x.client.End(false))
@@ -224,9 +225,10 @@ func TestLostAbortMarker(t *testing.T) {
 	})
 }
 
-// Only version 2 proves to which transaction the records belong: the transaction log has a gap, too.
+// Only version 2 proves to which transaction the records belong. In version 1, they could be those of the aborted one.
 func TestLostCommitMarker(t *testing.T) {
-	withLossyTxns(t, mixedTopics, func(x *lossyTxns) {
+	withLossyTxns(t, allButT, func(x *lossyTxns) {
+		x.transact("aborted", 9, false)
 		first, _, err := x.client.Ends(ordinaryPartition)
 		x.must(err)
 		x.must(x.client.Fill("committed", 2))
@@ -235,7 +237,7 @@ func TestLostCommitMarker(t *testing.T) {
 		x.expectEverywhere(2, "first", "committed")
 		x.losePower()
 		x.awaitSettledGaps()
-		x.expect(flushedPartition, "first", "committed")
+		x.expect(durablePartition, "first", "committed")
 		if x.client.Version2 {
 			x.expect(ordinaryPartition, "first", "committed")
 		} else {
@@ -247,13 +249,13 @@ func TestLostCommitMarker(t *testing.T) {
 }
 
 func TestCommittedTransactionLostInOnePartition(t *testing.T) {
-	withLossyTxns(t, mixedTopics, func(x *lossyTxns) {
+	withLossyTxns(t, allButT, func(x *lossyTxns) {
 		x.transact("lost", 2, true)
 		x.transact("aborted", 3, false)
 		x.losePower()
 		x.awaitSettledGaps()
 		x.expect(ordinaryPartition, "first")
-		x.expect(flushedPartition, "first", "lost")
+		x.expect(durablePartition, "first", "lost")
 		x.expectReports("t")
 		x.transact("next", 4, true) // in version 1, it skips sequence numbers
 		x.expect(ordinaryPartition, "first", "next")
@@ -261,7 +263,7 @@ func TestCommittedTransactionLostInOnePartition(t *testing.T) {
 }
 
 func TestOpenTransactionThatLostRecordsCannotCommit(t *testing.T) {
-	withLossyTxns(t, mixedTopics, func(x *lossyTxns) {
+	withLossyTxns(t, allButT, func(x *lossyTxns) {
 		x.must(x.client.Fill("broken", 2))
 		x.losePower()
 		x.awaitSettledGaps()
@@ -282,7 +284,7 @@ func TestTransactionLogLosesItsTail(t *testing.T) {
 	}
 	for _, survives := range []bool{false, true} {
 		t.Run(fmt.Sprint("survives=", survives), func(t *testing.T) {
-			withLossyTxns(t, nil, func(x *lossyTxns) {
+			withLossyTxns(t, noneDurable, func(x *lossyTxns) {
 				for range 20 {
 					x.transact("kept", 2, true)
 				}
@@ -309,29 +311,13 @@ func TestTransactionLogLosesItsTail(t *testing.T) {
 	}
 }
 
-// The partitions are idle for so long that they get no gap. Another producer keeps the transaction log from being synced. Only the
-// periodic check of the leaders can then end the transaction that this log loses.
+// The partitions get no gap. Only the periodic check of the leaders can then end the transaction that the transaction log loses.
 func TestOrphanInPartitionWithoutGap(t *testing.T) {
-	withLossyTxns(t, nil, func(x *lossyTxns) {
-		x.client.Timeout = 15 * time.Minute
-		x.must(x.client.Init())
-		x.transact("first", 1, true)
-		other := simulator.NewTxnClient(x.Cluster, "other", "")
-		keepBusy := func() {
-			x.must(other.Add(protocol.TopicPartition{Topic: "u", Partition: 0}))
-			x.must(other.End(false))
-			time.Sleep(10 * time.Second)
-		}
-		x.must(other.Init())
-		keepBusy()
-		x.sync()
+	withLossyTxns(t, onlyTAndU, func(x *lossyTxns) {
 		x.must(x.client.Fill("orphan", 2))
-		for range 36 {
-			keepBusy()
-		}
 		x.losePower()
 		x.expectEverywhere(1, "first")
-		x.expectReports(protocol.ConsumerOffsetsTopic, protocol.TransactionStateTopic, "t", "u")
+		x.expectReports(protocol.TransactionStateTopic, "t", "u")
 		log, _ := x.Nodes[0].Broker().Parts().Store.Log(ordinaryPartition)
 		if gap, _ := log.Producers.Transactional(); gap.To > 0 {
 			x.t.Errorf("the partition has the gap %+v", gap)
@@ -339,24 +325,21 @@ func TestOrphanInPartitionWithoutGap(t *testing.T) {
 	})
 }
 
-func TestFlushedTopicsKeepTransactionsWhole(t *testing.T) {
-	withLossyTxns(t, flushedTopics, func(x *lossyTxns) {
+func TestDurableTopicsKeepTransactionsWhole(t *testing.T) {
+	withLossyTxns(t, allDurable, func(x *lossyTxns) {
 		x.transact("complete", 2, true)
 		x.losePower()
 		x.expectEverywhere(2, "first", "complete")
-		x.awaitSettledGaps()
 
 		x.must(x.client.Fill("decided", 3))
 		x.must(x.client.End(true))
 		x.losePower()
 		x.expectEverywhere(3, "first", "complete", "decided")
-		x.awaitSettledGaps()
 
-		x.must(x.client.Fill("open", 4)) // its offset is lost
+		x.must(x.client.Fill("open", 4))
 		x.losePower()
-		x.expectError(x.client.End(true), x.abortable())
-		x.must(x.client.End(false))
-		x.expectEverywhere(3, "first", "complete", "decided")
+		x.must(x.client.End(true))
+		x.expectEverywhere(4, "first", "complete", "decided", "open")
 		x.expectReports()
 	})
 }
@@ -399,7 +382,7 @@ func TestUncleanElectionEndsTransactions(t *testing.T) {
 
 func TestFranzGoSurvivesLostTransactionLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := startLossyTxns(t, 1, 2, nil)
+		x := startLossyTxns(t, 1, 2, noneDurable)
 		producer := x.Client(kgo.TransactionalID("franz"), kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		transact := func(value string) error {
 			x.must(producer.BeginTransaction())
@@ -409,6 +392,8 @@ func TestFranzGoSurvivesLostTransactionLog(t *testing.T) {
 			}
 			return producer.EndTransaction(t.Context(), kgo.TryCommit)
 		}
+		x.must(transact("kept"))
+		x.sync()
 		for range 200 {
 			x.must(transact("kept"))
 		}
@@ -421,43 +406,26 @@ func TestFranzGoSurvivesLostTransactionLog(t *testing.T) {
 	})
 }
 
-func TestSyncsOfTransactions(t *testing.T) {
-	for _, c := range []struct {
-		name                  string
-		config                []string
-		transactions, offsets int64 // the fsyncs of a transaction in the two internal topics
-	}{
-		{name: "ordinary"},
-		// The producer adds its partitions and its group, and commits. The offsets are synced before and after their marker.
-		{name: "flushed", config: flushedTopics, transactions: 3, offsets: 2},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				x := startLossyTxns(t, 1, 1, c.config)
-				var transactions, offsets atomic.Int64
-				x.Nodes[0].BeforeCall = func(_ *vfstest.Mem, call vfstest.Call) {
-					switch {
-					case call.Op != vfstest.OpSync || !strings.HasSuffix(call.Name, ".log"):
-					case strings.Contains(call.Name, protocol.TransactionStateTopic):
-						transactions.Add(1)
-					case strings.Contains(call.Name, protocol.ConsumerOffsetsTopic):
-						offsets.Add(1)
-					}
-				}
-				x.StopBroker(1)
-				x.StartBroker(1)
-				x.transact("warm-up", 2, true)
-				transactions.Store(0)
-				offsets.Store(0)
-				const n = 20
-				for range n {
-					x.transact("counted", 3, true)
-				}
-				if transactions.Load() != n*c.transactions || offsets.Load() != n*c.offsets {
-					t.Errorf("%d transactions have synced the transaction log %d times, and the offsets %d times",
-						n, transactions.Load(), offsets.Load())
-				}
-			})
-		})
-	}
+func TestTransactionsSyncNothingIfNothingIsDurable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := startLossyTxns(t, 1, 1, noneDurable)
+		var syncs atomic.Int64
+		x.Nodes[0].BeforeCall = func(_ *vfstest.Mem, call vfstest.Call) {
+			hasRecords := strings.HasSuffix(call.Name, ".log") || strings.HasSuffix(call.Name, journal.FileName)
+			if call.Op == vfstest.OpSync && hasRecords {
+				syncs.Add(1)
+			}
+		}
+		x.StopBroker(1)
+		x.StartBroker(1)
+		x.transact("warm-up", 2, true)
+		syncs.Store(0)
+		x.must(x.client.Init())
+		for range 20 {
+			x.transact("counted", 3, true)
+		}
+		if n := syncs.Load(); n > 0 {
+			t.Errorf("the transactions have caused %d syncs", n)
+		}
+	})
 }

@@ -8,8 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/cli/topic"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
@@ -90,7 +93,7 @@ func TestRetentionPassesAGap(t *testing.T) {
 	})
 }
 
-// losePower gives a gap to each partition with unsynced records.
+// losePower gives a gap to each partition that is not durable.
 func losePower(t *testing.T, c *simulator.Cluster) {
 	t.Helper()
 	c.Nodes[0].PowerOff(rand.New(rand.NewPCG(1, 1)))
@@ -166,4 +169,73 @@ func TestGapIsNoDeadLetter(t *testing.T) {
 			t.Errorf("the count is %+v, want %+v", got, want)
 		}
 	})
+}
+
+// The group and the queue have read the lost record c, so their offsets lie in the gap.
+func TestLogDoesNotEndInAGap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := useBroker(t)
+		succeed(t, "", "topic", "create", "t", "--partitions", "1", "--config", "gracchus.durable=false")
+		if err := simulator.NewTxnClient(c, "till", "").Init(); err != nil { // so a settlement follows the gap
+			t.Fatal(err)
+		}
+		succeed(t, "a\nb\n", "produce", "t")
+		const end = 2
+		if err := logOf(t, c, "t").Flusher.Sync(end); err != nil {
+			t.Fatal(err)
+		}
+		succeed(t, "c\n", "produce", "t")
+		succeed(t, "", "group", "reset-offsets", "readers", "--topic", "t", "--to-latest", "--execute")
+		succeed(t, "", "group", "create-queue", "workers", "--topic", "t")
+		succeed(t, "", "consume", "t", "--queue", "workers", "--max-messages", "3")
+		c.Nodes[0].PowerOff(rand.New(keepsNothing{}))
+		c.Nodes[0].Start()
+		time.Sleep(time.Minute)
+
+		for _, offset := range []int64{end, end + 1} {
+			began := time.Now()
+			got := fetchAt(t, c, offset, time.Second)
+			if len(got.RecordBatches) > 0 || time.Since(began) < time.Second {
+				t.Errorf("a fetch at %d gets %d bytes after %v", offset, len(got.RecordBatches), time.Since(began))
+			}
+			if got.ErrorCode != 0 || got.HighWatermark != end || got.LastStableOffset != end {
+				t.Errorf("a fetch at %d gets %+v, want the end %d", offset, got, end)
+			}
+		}
+		if listed := decode[[]topic.Described](t, "topic", "describe", "t", "--json")[0].Partitions[0].EndOffset; *listed != end {
+			t.Errorf("the listed end is %d, want %d", *listed, end)
+		}
+		if report := run(t, "", "doctor", "--json").out; strings.Contains(report, "offset-beyond-end") {
+			t.Errorf("doctor reports %s", report)
+		}
+
+		succeed(t, "d\n", "produce", "t")
+		if got := succeed(t, "", "consume", "t", "--group", "readers", "--max-messages", "1").out; got != "d\n" {
+			t.Errorf("the group goes on with %q, want d", got)
+		}
+	})
+}
+
+// keepsNothing is a source of randomness with which a crash of a disk keeps nothing that was not synced.
+type keepsNothing struct{}
+
+func (keepsNothing) Uint64() uint64 { return 1 << 32 }
+
+func fetchAt(t *testing.T, c *simulator.Cluster, offset int64, wait time.Duration) kmsg.FetchResponseTopicPartition {
+	t.Helper()
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.FetchOffset = offset
+	p.PartitionMaxBytes = 1 << 20
+	req := kmsg.NewPtrFetchRequest()
+	req.MinBytes = 1
+	req.MaxWaitMillis = int32(wait.Milliseconds())
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	wire := c.NewWire()
+	defer wire.Close()
+	const lastWithNames = 12
+	resp, err := wire.Ask(1, req, lastWithNames, time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 }

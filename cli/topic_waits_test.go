@@ -75,7 +75,10 @@ func TestPartitionThatWaits(t *testing.T) {
 		elected = succeed(t, "", "topic", "elect", "--unclean", "--yes")
 		wantParts(t, elected.out+elected.err, "1 partition got", "orders-0")
 		awaitOutput(t, "missing-log", "cluster", "losses", "orders", "--json")
-		c.StartBroker(2) // min.insync.replicas needs it to commit the gap, which has billions of offsets
-		awaitOutput(t, "000000000\n", "topic", "describe", "orders", "--json")
+		c.StartBroker(2) // min.insync.replicas needs it to commit the gap
+		succeed(t, "after the gap\n", "produce", "orders")
+		if end := decode[[]topic.Described](t, "topic", "describe", "orders", "--json")[0].Partitions[0].EndOffset; *end < 100_000 {
+			t.Errorf("the log ends at %d, so it has no gap", *end)
+		}
 	})
 }

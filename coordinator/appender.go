@@ -78,7 +78,7 @@ type enqueueResult int
 
 const (
 	nothingToDo     enqueueResult = iota // another goroutine appends the writes
-	mustRunAppender                      // the appender was idle: call runInCaller
+	mustRunAppender                      // the appender was idle: call run
 	mustFailWrites                       // the appender is closed, and has queued nothing: fail the writes with kerr.NotCoordinator
 )
 
@@ -96,8 +96,7 @@ func (a *appender) enqueue(e resultReceiver, writes []Write, inCallback bool) en
 		return nothingToDo
 	}
 	a.busy = true
-	waitsForDisk := writes[0].Kind().Synced || a.log.Hangs(a.partition) // that must not block the caller
-	if inCallback || waitsForDisk {
+	if inCallback || a.log.Hangs(a.partition) { // a disk that hangs must not block the caller
 		a.spawn(func() {
 			growstack.ForAppend() // grows the new goroutine's stack once, instead of in several steps
 			a.run()
@@ -107,15 +106,10 @@ func (a *appender) enqueue(e resultReceiver, writes []Write, inCallback bool) en
 	return mustRunAppender
 }
 
-// run appends the next batch, in a goroutine of the appender.
-func (a *appender) run() { a.appendNext(true) }
-
-// runInCaller is run for the caller of enqueue, which must not wait for the disk. It leaves synced writes to the next batch.
-func (a *appender) runInCaller() { a.appendNext(false) }
-
-func (a *appender) appendNext(maySync bool) {
+// run appends the next batch.
+func (a *appender) run() {
 	maxBytes := a.log.MaxBatchBytes(a.partition)
-	b := a.take(maxBytes, maySync)
+	b := a.take(maxBytes)
 	if b == nil {
 		return
 	}
@@ -150,14 +144,14 @@ func (a *appender) startTimeout(b *batch) {
 }
 
 // take takes the writes of the next batch from the front of the queue. It returns nil if the queue is empty.
-func (a *appender) take(maxBytes int, maySync bool) *batch {
+func (a *appender) take(maxBytes int) *batch {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if len(a.queue) == 0 { // a.close has emptied the queue since a.run was started
 		a.busy = false
 		return nil
 	}
-	n, kind := nextBatch(a.queue, maxBytes, maySync)
+	n, kind := nextBatch(a.queue, maxBytes)
 	b := &batch{kind: kind}
 	if n == len(a.queue) { // the batch takes over the whole slice, without a copy
 		b.writes = a.queue
@@ -173,24 +167,16 @@ func (a *appender) take(maxBytes int, maySync bool) *batch {
 
 // nextBatch returns how many writes from the front of the queue can share a batch of maxBytes, and the kind of that batch.
 // n is at least 1.
-func nextBatch(queue []queuedWrite, maxBytes int, maySync bool) (n int, kind Kind) {
+func nextBatch(queue []queuedWrite, maxBytes int) (n int, kind Kind) {
 	kind = queue[0].Kind()
 	size := record.HeaderSize + queue[0].Size()
 	for n = 1; n < len(queue); n++ {
-		next := queue[n].Kind()
 		size += queue[n].Size()
-		if size > maxBytes || !kind.sharesBatchWith(next) || next.Synced && !maySync {
+		if size > maxBytes || queue[n].Kind() != kind {
 			break
 		}
-		kind.Synced = kind.Synced || next.Synced
 	}
 	return n, kind
-}
-
-// sharesBatchWith ignores Synced. Otherwise a mix of writes would need an fsync for every few of them.
-func (k Kind) sharesBatchWith(other Kind) bool {
-	other.Synced = k.Synced
-	return k == other
 }
 
 func (a *appender) build(b *batch, maxBytes int) (record.Batch, error) {

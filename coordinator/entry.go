@@ -81,7 +81,7 @@ func (e *Entry[M, A]) end(fx *Effects[A], inCallback bool) {
 	}
 	switch afterUnlock {
 	case mustRunAppender:
-		p.appender.runInCaller()
+		p.appender.run()
 	case mustFailWrites: // the leadership has ended
 		for _, w := range fx.Writes {
 			const noOffset = -1

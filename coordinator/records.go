@@ -22,9 +22,6 @@ type Write interface {
 // no transaction and waits for Config.Acks.
 type Kind struct {
 	Unacknowledged bool // the write does not wait for other replicas: it is done when the leader has it
-	// Synced makes the write survive a power failure: it is done when the in-sync replicas have synced it. That is for rare writes,
-	// and has no effect together with Transactional.
-	Synced bool
 	// Transactional says that the records are part of a transaction of this producer.
 	Transactional bool
 	ProducerID    int64
@@ -65,13 +62,9 @@ func (b *BatchBuilder) AddTombstone(timeMS int64) { b.records.Append(timeMS, b.K
 // Build returns the batch of the records that were added since Reset. kind is the kind of their
 // writes. maxBytes is the size above which compressLarge applies.
 func (b *BatchBuilder) Build(kind Kind, maxBytes int) (record.Batch, error) {
-	switch {
-	case kind.Transactional:
+	if kind.Transactional {
 		b.records.SetProducer(kind.ProducerID, kind.ProducerEpoch, b.BaseSequence)
-	case kind.Synced:
-		// This special sequence number tells each replica to sync the batch.
-		b.records.SetProducer(record.NoProducerID, record.NoProducerEpoch, record.SyncSequence)
-	default:
+	} else {
 		b.records.SetProducer(record.NoProducerID, record.NoProducerEpoch, b.BaseSequence)
 	}
 	b.records.SetTransactional(kind.Transactional)

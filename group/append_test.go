@@ -56,32 +56,6 @@ func TestCommitsShareAnAppend(t *testing.T) {
 	})
 }
 
-// First commits are synced, and others are not. If the two did not share a batch, each new group would cost all others an fsync.
-func TestFirstCommitsShareAnAppendWithOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		log, l, g := newLeader(t)
-		defer l.stop()
-		<-l.commit(commitOf(g, 1))
-		log.Hold(true)
-		l.commit(commitOf(g, 2))
-		synctest.Wait()
-		for range 5 {
-			l.commit(commitOf(g, 3))
-			l.commit(commitOf(g, 3, 1)) // the first for partition 1
-		}
-		log.Acknowledge(nil, false)
-		synctest.Wait()
-		<-l.commit(commitOf(g, 4, 2))
-		var got []string
-		for _, b := range log.Batches(1) {
-			got = append(got, fmt.Sprint(b.Count(), b.WantsSync()))
-		}
-		if want := []string{"1 true", "1 false", "15 true", "2 false"}; !slices.Equal(got, want) {
-			t.Errorf("the batches have the sizes and sync marks %q, want %q", got, want)
-		}
-	})
-}
-
 // Writes that do not fit into a batch go into the next one. A write that is too large alone is
 // compressed, and refused if it is still too large.
 func TestBatchesHaveALimit(t *testing.T) {

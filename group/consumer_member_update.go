@@ -18,7 +18,7 @@ func (c *consumerMembership) update(
 		m = &consumerMember{assignee: newAssignee[partitionID](id), memberProfile: *p}
 		reason = reasonJoined
 		c.add(now, m)
-		c.writeProfile(m)
+		c.journal.writeProfile(m)
 	} else {
 		before = m.memberProfile
 		c.change(m, id, p)
@@ -50,7 +50,7 @@ func (c *consumerMembership) change(m *consumerMember, id string, p *memberProfi
 	m.subscription = c.subscriptions.add(&m.memberProfile)
 	c.members.index(m)
 	c.indexProfile(m)
-	c.writeProfile(m)
+	c.journal.writeProfile(m)
 	c.unsubscribe(oldSubscription)
 	if m.classic == nil { // only members of the classic protocol have these deadlines
 		m.joinDeadline = time.Time{}
@@ -70,13 +70,4 @@ func (c *consumerMembership) staticProcessEnded(m *consumerMember, newEpoch int3
 	c.members.setProgress(m, memberProgress[partitionID]{epoch: newEpoch, assigned: m.assigned.withEpoch(joinEpoch)})
 	m.revokeDeadline = time.Time{}
 	c.journal.writeProgress(m)
-}
-
-// writeProfile writes a member's profile. That of a static member is synced: if a power failure gave its instance id back to the
-// previous member, the client would get kerr.FencedInstanceID, which stops it for good.
-func (c *consumerMembership) writeProfile(m *consumerMember) {
-	c.journal.writeProfile(m)
-	if m.instanceID != "" {
-		c.journal.syncNewest()
-	}
 }

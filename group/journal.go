@@ -48,7 +48,6 @@ type journalPosition uint64
 
 type journalRecord struct {
 	key, value []byte // value is nil in a tombstone
-	synced     bool   // it must survive a power failure
 	endsStep   bool   // it is the last record of its step
 }
 
@@ -80,9 +79,6 @@ func (j *journal) add(key, value []byte) {
 	}
 	j.push(key, value)
 }
-
-// syncNewest makes the record that was just added survive a power failure, and with it all earlier ones.
-func (j *journal) syncNewest() { j.queue[len(j.queue)-1].synced = true }
 
 // mayDelay reports whether addLater may be called. That is so if the queue is empty or has only
 // delayed records.

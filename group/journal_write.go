@@ -20,9 +20,7 @@ func (w *journalWrite) Size() (n int) {
 	return n
 }
 
-func (w *journalWrite) Kind() coordinator.Kind {
-	return coordinator.Kind{Synced: slices.ContainsFunc(w.records, func(r journalRecord) bool { return r.synced })}
-}
+func (w *journalWrite) Kind() coordinator.Kind { return coordinator.Kind{} }
 
 func (w *journalWrite) AppendTo(b *coordinator.BatchBuilder) {
 	for _, r := range w.records {

@@ -28,9 +28,6 @@ type Commit struct {
 	done   func()
 	number uint64 // the sequence number among the group's commits
 	timeMS int64  // when the group accepted it, in ms since 1970
-	// isFirst means that one of the partitions has no committed offset yet. Such a commit is synced. A group that loses it in a power
-	// failure would begin again at auto.offset.reset, and so could skip records.
-	isFirst bool
 }
 
 // CommitOffset is one offset of a commit, and its result.
@@ -94,13 +91,10 @@ func (g *group) commit(now time.Time, c *Commit, fx *effects) {
 	}
 	g.membership.commitAccepted(now, c)
 	anyAccepted := false
-	c.isFirst = false
 	for i := range c.Offsets {
 		o := &c.Offsets[i]
 		o.Err = g.limits.checkMetadata(o.Metadata)
 		anyAccepted = anyAccepted || o.Err == nil
-		_, hasOffset := g.offsets.committed.get(o.TopicPartition())
-		c.isFirst = c.isFirst || (o.Err == nil && !hasOffset)
 	}
 	if !anyAccepted { // there is nothing to write
 		fx.Do(c.asResponse())

@@ -48,12 +48,10 @@ func (states *shareStates) isInitializingNewPartitions() bool {
 	return states.job != nil && states.job.hasNewPartitions
 }
 
-// writePartitionList queues the record that stores the listed partitions and the missing topics. It is synced, because it
-// decides where the group begins in partitions that are created later.
+// writePartitionList queues the record that stores the listed partitions and the missing topics.
 func (s *shareMembership) writePartitionList() {
 	s.states.recount()
 	s.journal.add(groupKey(keySharePartitions, s.groupID), encodeSharePartitions(s.states.listedTopics, s.states.missingTopics...))
-	s.journal.syncNewest()
 }
 
 // forgetDeletedTopics moves the topics that no longer exist from the listed partitions to the

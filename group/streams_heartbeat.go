@@ -186,7 +186,6 @@ func (s *streamsMembership) adoptTopology(now time.Time, t *checkedTopology, l *
 		}
 		s.topology = t
 		s.journal.add(groupKey(keyStreamsTopology, s.groupID), t.value)
-		s.journal.syncNewest() // otherwise a power failure could bring back a classic group, which refuses the members for good
 	}
 	s.setLayout(l, fx)
 	s.delayedUntil = now.Add(s.limits.Env.Group(s.groupID).Streams.InitialRebalanceDelay)

@@ -30,7 +30,7 @@ func (w *offsetsWrite) Size() (n int) {
 
 func (w *offsetsWrite) Kind() coordinator.Kind {
 	if w.Producer == nil { // the commit is not part of a transaction
-		return coordinator.Kind{Synced: w.isFirst} // a partition's first commit must survive a power failure
+		return coordinator.Kind{}
 	}
 	return coordinator.Kind{Transactional: true, ProducerID: w.Producer.ID, ProducerEpoch: w.Producer.Epoch}
 }
@@ -70,16 +70,7 @@ func (w *metadataWrite) Size() int {
 	return n
 }
 
-// Kind syncs a group with static members, because a power failure must not give an instance id back to its previous member: that would
-// fence the present one for good.
-func (w *metadataWrite) Kind() coordinator.Kind {
-	for i := range w.value.members {
-		if w.value.members[i].instanceID != nil {
-			return coordinator.Kind{Synced: true}
-		}
-	}
-	return coordinator.Kind{}
-}
+func (w *metadataWrite) Kind() coordinator.Kind { return coordinator.Kind{} }
 
 func (w *metadataWrite) AppendTo(b *coordinator.BatchBuilder) {
 	b.Key = appendGroupKey(b.Key[:0], w.group)

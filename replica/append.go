@@ -21,14 +21,14 @@ type AppendResult struct {
 	AppendTimeMS int64
 	LogStart     int64
 	Duplicate    bool // the batch was already in the log
-	NeedsCover   bool // with DefersCover: the batch is not covered yet, so acks=1 must wait with NotifyCovered
+	WaitsForDisk bool // with DefersDiskWait: the batch is not on the disk yet, so acks=1 must wait with NotifyOnDisk
 	// For acks=all, the caller passes LeaderEpoch and LastOffset+1 to NotifyAt, which reports when the batch is committed.
 	LeaderEpoch int32
 }
 
 // Append appends one batch. Before Produce 3, records is a message set, which is converted to
 // one batch. Append may change records in place and does not keep them. When it returns, the
-// batch is in the log. With acks=1 it is also covered, unless req.DefersCover is set. For acks=all, wait
+// batch is in the log. With acks=1 that of a durable topic is also on the disk, unless req.DefersDiskWait is set. For acks=all, wait
 // with NotifyAt afterwards. A message set without a complete message changes nothing, and its
 // offsets are −1, as in Kafka.
 //
@@ -111,14 +111,10 @@ func (p *Partition) appendValidated(b record.Batch, appendTime int64, req Append
 	default:
 		p.watchers.notify(Appends, req.Wakeups)
 	}
-	// A duplicate waits for the disk, too: the original may not be there yet.
-	if err := p.Committer.flush(written.role, info.LastOffset+1, req.Acks); err != nil {
-		return AppendResult{}, err
-	}
-	// Other values of acks leave the wait to the high watermark. In a durable topic it would hold up every append of a coordinator.
-	waitsHere := !req.DefersCover && (req.Acks == AcksLeader || !written.role.log.Durability.IsOn())
-	if written.needsCover && waitsHere {
-		if err := p.Committer.awaitCover(written.role, info.LastOffset+1); err != nil {
+	// A duplicate waits for the disk, too: the original may not be there yet. Other values of acks leave the wait to the high watermark.
+	waitsForJournal := written.waitsForDisk && !req.DefersDiskWait
+	if req.Acks == AcksLeader && (waitsForJournal || written.role.exceedsFlushMessages()) {
+		if err := p.Committer.awaitDisk(written.role, info.LastOffset+1); err != nil {
 			return AppendResult{}, err
 		}
 	}
@@ -128,7 +124,7 @@ func (p *Partition) appendValidated(b record.Batch, appendTime int64, req Append
 		AppendTimeMS: appendTime,
 		LogStart:     info.LogStartOffset,
 		Duplicate:    info.Duplicate,
-		NeedsCover:   written.needsCover && req.DefersCover,
+		WaitsForDisk: written.waitsForDisk && req.DefersDiskWait,
 		LeaderEpoch:  written.role.leaderEpoch,
 	}
 	if info.Duplicate {
@@ -162,7 +158,7 @@ type writtenBatch struct {
 	info           commitlog.AppendInfo
 	role           *role // at the end of the append
 	watermarkMoved bool
-	needsCover     bool // the batch was not covered, which may have held the high watermark back
+	waitsForDisk   bool // the batch was not on the disk, which may have held the high watermark back
 }
 
 // appendUnderLock appends while the leader epoch cannot change.
@@ -206,10 +202,10 @@ func (p *Partition) appendUnderLock(b record.Batch, req AppendRequest) (writtenB
 	if !info.Duplicate {
 		r.followers.appended(info.FirstOffset) // notes that the followers with all earlier records were caught up until now
 	}
-	needsCover := r.coveredEnd() <= info.LastOffset // ask before the high watermark does, because the limit can rise in between
+	waitsForDisk := r.safeEnd() <= info.LastOffset // ask before the high watermark does, because a sync can end in between
 	// current has the leader epoch of r. Its ISR can be newer, because a change of the ISR does not wait for logMu.
 	current, watermarkMoved := p.Committer.advance()
-	return writtenBatch{info: info, role: current, watermarkMoved: watermarkMoved, needsCover: needsCover}, nil
+	return writtenBatch{info: info, role: current, watermarkMoved: watermarkMoved, waitsForDisk: waitsForDisk}, nil
 }
 
 // write calls the log's method for this kind of request.
@@ -219,34 +215,8 @@ func (req *AppendRequest) write(log commitlog.Writer, b record.Batch, leaderEpoc
 		return log.AppendVersion2Marker(b, leaderEpoch)
 	case ownMarkerWriter:
 		return log.AppendMarkerOf(req.openSince, b, leaderEpoch)
-	case relayStateWriter, syncPointWriter:
+	case relayStateWriter, settlementWriter:
 		return log.AppendOwn(b, leaderEpoch)
 	}
 	return log.WithHold(req.Hold).AppendAsLeader(b, leaderEpoch, req.Origin)
-}
-
-// flush applies flush.messages: the log is synced when that many of its records are not on the disk yet.
-// For acks=1, flush syncs the records below upTo itself, before the response. For other values of acks it
-// only requests a background sync, so that many produces share one fsync.
-func (c *Committer) flush(r *role, upTo int64, acks int16) error {
-	if !r.unsynced() {
-		return nil
-	}
-	if acks != AcksLeader {
-		c.shared.syncer.request(c)
-		return nil
-	}
-	if err := r.log.Flusher.Sync(upTo); err != nil {
-		return c.roleState.translateLogError(err)
-	}
-	return c.afterDiskWait(r)
-}
-
-// afterDiskWait commits what an append in the role r has waited for. It fails if the leadership has ended meanwhile.
-func (c *Committer) afterDiskWait(r *role) error {
-	if !c.roleState.Load().hasLedSince(r.leaderEpoch) {
-		return fmt.Errorf("append to %v: leader epoch %d has ended: %w", c.roleState.tp, r.leaderEpoch, kerr.NotLeaderForPartition)
-	}
-	c.updateHighWatermark()
-	return nil
 }

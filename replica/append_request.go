@@ -23,9 +23,9 @@ type AppendRequest struct {
 	// RetryExpected means that the producer will send an earlier batch again. This batch is then
 	// refused if it would be the producer's first batch in the log. Otherwise it would overtake the earlier batch.
 	RetryExpected bool
-	// DefersCover lets the append return before its offsets are covered (cover.go), so that the appends to many partitions share
-	// one write. The high watermark waits in any case. With acks=1, the caller must check AppendResult.NeedsCover.
-	DefersCover bool
+	// DefersDiskWait lets the append return before its batch is on the disk, so that the appends to many partitions share
+	// one sync. The high watermark waits in any case. With acks=1, the caller must check AppendResult.WaitsForDisk.
+	DefersDiskWait bool
 	// Hold, if it is set, puts off the journal's sync. The caller releases it after its last append.
 	Hold *journal.Hold
 
@@ -63,8 +63,8 @@ const (
 	version2MarkerWriter
 	// ownMarkerWriter appends a marker that the leader has decided on itself. It is accepted while a gap is unsettled.
 	ownMarkerWriter
-	// syncPointWriter appends a record.SyncPoint. It is not validated.
-	syncPointWriter
+	// settlementWriter appends a record.Settlement. It is not validated.
+	settlementWriter
 )
 
 // isBroker reports whether the writer is a Gracchus broker that acts as a producer.

@@ -14,7 +14,7 @@ import (
 
 // validate checks the records of an append. It returns them as one batch, and the batch's append time.
 func (p *Partition) validate(records []byte, cfg *config.Topic, req AppendRequest) (b record.Batch, appendTime int64, err error) {
-	if req.Writer == relayStateWriter || req.Writer == syncPointWriter { // this broker has built the batch for itself, so it needs no check
+	if req.Writer == relayStateWriter || req.Writer == settlementWriter { // this broker has built the batch for itself, so it needs no check
 		return records, record.NoTimestamp, nil
 	}
 	b, appendTime, err = record.ValidateForLeader(records, leaderRules(p.tp, cfg, req, time.Now().UnixMilli()))

@@ -55,6 +55,8 @@ type Config struct {
 	Restore      RestoreGuard // protects logs after the metadata was restored from a backup; optional
 	// RecordLosses durably stores reports about lost records. It may block, and may get the same loss again. Optional.
 	RecordLosses func(context.Context, []replicastatus.Loss) error
+	// OffsetBounds reads the bounds of a broker, or nil if it stores none. Optional.
+	OffsetBounds func(ctx context.Context, broker int32) (*replicastatus.OffsetBounds, error)
 	// StoreLostTails takes the place of RecordLosses for partitions whose lost last records a mirror will copy again. It lists them in
 	// the setting mirrorconfig.TopicLost, and gives the logs time to get that setting. Only a broker with mirrors needs it.
 	StoreLostTails func(context.Context, []replicastatus.Loss) error
@@ -69,6 +71,9 @@ func (cfg *Config) setDefaults() {
 	}
 	if cfg.StoreLostTails == nil {
 		cfg.StoreLostTails = func(context.Context, []replicastatus.Loss) error { return nil }
+	}
+	if cfg.OffsetBounds == nil {
+		cfg.OffsetBounds = func(context.Context, int32) (*replicastatus.OffsetBounds, error) { return nil, nil }
 	}
 	if cfg.RecordLosses == nil {
 		cfg.RecordLosses = func(context.Context, []replicastatus.Loss) error { return nil }

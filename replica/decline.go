@@ -34,7 +34,7 @@ type succession struct {
 	elected   *electionState       // has the role in which this broker was elected
 	decision  election.Decision    // its State names the successor as the leader, and has the ISR to propose
 	logs      map[int32]logend.Log // where the log of each replica ends
-	gapEnd    int64                // where the successor's gap must end, if it cannot know that; otherwise 0
+	gap       election.Gap         // the successor's gap, if it cannot find that by itself
 }
 
 // proposeSuccessors proposes an ISR with each successor, and declines the elections whose ISR the controller has

@@ -9,21 +9,19 @@
 //   - A role with goneErr belongs to a partition that was deleted, or whose log directory has failed.
 //   - A leadership lasts while this broker leads without interruption, and can span several leader epochs. To resign ends it early.
 //   - A watcher, such as a waiting fetch, is notified of a partition's changes.
-//   - An offset is covered if it is durable, or below the offset limit of a topic that is not durable. Only covered offsets are
-//     acknowledged (cover.go).
 //   - While fail-over is on, a produce with acks=1 waits for the in-sync followers, unless they are excused for being slow (excuse.go).
 //   - A leader that may lack committed records reports a loss, and appends a gap of empty batches (gap.go). The gap is unsettled
 //     until the transaction coordinators have ended the transactions that it may have cut (settle.go).
 //   - A follower objects if its leader tells it to truncate committed records (objection_follower.go).
 //   - A relay topic keeps the state of its forwarding in its own log.
 //
-// Package cluster defines the view, package storage the offset limit, and package mirror the words of mirrors.
+// Package cluster defines the view, package storage doubts and their limits, and package mirror the words of mirrors.
 //
 // # How an append becomes visible
 //
 // A leader appends to its log, which raises the log end offset. Followers fetch the
 // records. The offset of a follower's next fetch tells the leader that the follower has
-// them. The high watermark advances when all in-sync replicas have covered the records. In a
+// them. The high watermark advances when all in-sync replicas have the records, on their disks if the topic is durable. In a
 // durable topic, each replica waits for the sync of its journal, and these syncs overlap.
 // Consumers read below the high watermark. A produce with acks=all gets its response
 // when the high watermark has passed its records.

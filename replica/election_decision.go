@@ -32,7 +32,7 @@ func (e *elections) decide(
 		case d.State.Leader != e.shared.broker: // another replica is the better leader
 			s := succession{partition: p, elected: state, decision: d, logs: facts.Logs}
 			if !election.KnowsGap(facts, d.State.Leader) {
-				s.gapEnd = gapAfter(d, facts).To
+				s.gap = gapAfter(d, facts)
 			}
 			successions = append(successions, s)
 		case state.hasProposed || state.hasLed: // this broker could lead, but not in this epoch

@@ -5,14 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
-	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -37,6 +34,7 @@ func (f *fetcher) apply(ctx context.Context) error {
 		}
 	}
 	clear(f.response.Topics) // otherwise they would keep a large buffer alive while the partitions are idle
+	f.hold.Release()
 	f.sync()
 	f.saveStarts()
 	if err := f.handleOutOfRange(ctx); err != nil {
@@ -76,9 +74,6 @@ func (f *fetcher) applyData(fp *fetchedPartition, resp *kmsg.FetchResponseTopicP
 	}
 	fp.isOverruled = false                          // the leader has accepted the fetch, so the follower may object again
 	lagBefore := fp.partition.replicator.lag.Load() // how many committed records the log lacked before this response
-	if !fp.role.log.Durability.IsOn() && record.AnyWantsSync(resp.RecordBatches, fp.partition.internal) {
-		fp.wantsSync = true
-	}
 	if err := f.appendRecords(fp, resp); err != nil {
 		f.handleResult(fp, err)
 		return
@@ -125,6 +120,7 @@ func (f *fetcher) appendRecords(fp *fetchedPartition, resp *kmsg.FetchResponseTo
 		highWatermark: resp.HighWatermark,
 		logStart:      resp.LogStartOffset,
 		blocksCommits: blocksCommits,
+		hold:          &f.hold,
 	})
 	f.updateLagging(fp)
 	if len(resp.RecordBatches) == 0 {
@@ -160,7 +156,7 @@ func (f *fetcher) handleResult(fp *fetchedPartition, err error) {
 		if fp.partition.replicator.failing.Load() { // the load avoids a write in the common case
 			fp.partition.replicator.failing.Store(false)
 		}
-		if fp.wantsSync || fp.role.unsynced() || fp.role.needsCover() {
+		if fp.role.needsSync() {
 			f.unsynced = append(f.unsynced, fp)
 		}
 		if fp.role.position() != fp.sentPosition {
@@ -196,35 +192,16 @@ func (f *fetcher) saveStarts() {
 	f.startMoved = f.startMoved[:0]
 }
 
-// sync waits until the new records may be acknowledged. The journal has begun to sync those of durable topics, so their waits
-// overlap by themselves. The others get goroutines.
+// sync waits until the new records are on the disk. It first requests all syncs, so that they overlap.
 func (f *fetcher) sync() {
-	if len(f.unsynced) == 0 {
-		return
+	for _, fp := range f.unsynced {
+		fp.role.log.Durability.Request()
 	}
-	errs := make([]error, len(f.unsynced))
-	workers := 1
-	if slices.ContainsFunc(f.unsynced, func(fp *fetchedPartition) bool { return !fp.role.log.Durability.IsOn() }) {
-		workers = f.pool.sizes.Workers
-	}
-	async.ForEach(len(f.unsynced), workers, func(i int) {
-		errs[i] = f.unsynced[i].makeAcknowledgeable()
-	})
-	for i, fp := range f.unsynced {
-		if errs[i] != nil {
-			f.handleResult(fp, errs[i])
+	for _, fp := range f.unsynced {
+		if err := fp.role.log.Durability.Await(fp.role.log.EndOffset()); err != nil {
+			f.handleResult(fp, err)
 		}
 	}
 	clear(f.unsynced)
 	f.unsynced = f.unsynced[:0]
-}
-
-// makeAcknowledgeable is like role.makeAcknowledgeable, but always syncs a log with batches that ask for it (wantsSync).
-func (fp *fetchedPartition) makeAcknowledgeable() error {
-	if !fp.wantsSync {
-		return fp.role.makeAcknowledgeable()
-	}
-	err := fp.role.log.Flusher.Sync(fp.role.log.EndOffset())
-	fp.wantsSync = err != nil
-	return err
 }

@@ -58,7 +58,6 @@ type fetchedPartition struct {
 	inSession     bool          // the partition is in the leader's session
 	inNextRequest bool          // the next request must name the partition
 	catchingUp    bool          // it replicates a backlog, as after a reassignment, and the fetcher limits its speed (catch_up.go)
-	wantsSync     bool          // the log has an unsynced batch with the mark record.SyncSequence
 	isOverruled   bool          // the leader has overruled an objection, and has accepted no fetch since (objection_follower.go)
 	failures      int           // consecutive failures
 	fullDisk      fullDiskTimer // measures how long a full disk has refused the partition's records

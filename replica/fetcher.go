@@ -14,6 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/journal"
 )
 
 // fetcher replicates partitions from one leader to one log directory. It has one connection, one fetch session and one request
@@ -64,6 +65,7 @@ type fetcher struct {
 
 	// The work that a response leaves to do before the next request. The slices are reused.
 	unsynced   []*fetchedPartition       // partitions to sync
+	hold       journal.Hold              // has the appends of the response that is being applied
 	startMoved []protocol.TopicPartition // partitions whose log start offset has moved
 	outOfRange []*fetchedPartition       // partitions whose logs end outside of the leader's log
 	objections []*fetchedPartition       // partitions that were told to truncate committed records

@@ -88,7 +88,7 @@ func (f *fetcher) add(p *Partition, a assignment) {
 // addOrQueue adds a partition to the session, or queues it if it has a backlog. Only a limited number of backlogs are replicated at a
 // time.
 func (f *fetcher) addOrQueue(fp *fetchedPartition) {
-	if fp.role.needsCover() { // the next fetch acknowledges all records of the log
+	if fp.role.needsSync() { // the next fetch acknowledges all records of the log
 		f.unsynced = append(f.unsynced, fp)
 	}
 	if fp.catchingUp {

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/journal"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -50,7 +51,7 @@ func (r *role) position() position {
 	return at
 }
 
-// fetchedData is what a follower applies to one log after a fetch. Except for blocksCommits, it comes from the leader's response.
+// fetchedData is what a follower applies to one log after a fetch. Except for the last two fields, it comes from the leader's response.
 type fetchedData struct {
 	records       []byte // batches; the last one may be incomplete
 	highWatermark int64
@@ -58,6 +59,7 @@ type fetchedData struct {
 	// blocksCommits means that this broker's disk is full, and that the leader has long been unable to commit records because
 	// of that. appendFetched may then use the disk's reserve of free space.
 	blocksCommits bool
+	hold          *journal.Hold // lets the partitions of one response share a sync
 }
 
 // applyFetched appends the records that were fetched at offset, without changing them, and adopts the
@@ -137,10 +139,4 @@ func (rep *replicator) endDoubt(r *role) bool {
 		return nil
 	})
 	return err == nil
-}
-
-// unsynced reports whether flush.messages requires an fsync before the next fetch reports the
-// log's end. A durable topic has done more than that.
-func (r *role) unsynced() bool {
-	return !r.log.Durability.IsOn() && r.log.EndOffset()-r.log.Flusher.SyncedOffset() >= r.log.Config().FlushMessages
 }

@@ -18,7 +18,7 @@ func TestFollowerSetsCommittedRecordsAside(t *testing.T) {
 		"an empty leader":     {func(c *replicator, r *role) error { return c.applyOffsetReset(r, 0, 0) }, 0, true},
 		"retention":           {func(c *replicator, r *role) error { return c.applyOffsetReset(r, 20, 30) }, 20, false},
 		"the tail of a log in doubt": {func(c *replicator, r *role) error {
-			c.shared.doubts.store.Doubts.NoteMissing(c.roleState.tp)
+			c.shared.doubts.store.Doubts.NoteMissing(c.roleState.tp, true)
 			return c.applyDivergence(r, Divergence{0, 6})
 		}, 6, true},
 		"a mirror discards": {func(c *replicator, r *role) error {

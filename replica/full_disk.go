@@ -26,7 +26,7 @@ func leaderPriority(log *commitlog.Log, b record.Batch, req AppendRequest) commi
 	switch topic := log.Partition().Topic; {
 	case topic == remoteconfig.MetadataTopicName && req.Writer.mayBeTieredStorage(): // tiered storage records its remote segments
 		return commitlog.RemoteMetadata
-	case req.endsTransaction != nil && req.endsTransaction(b), req.Writer == syncPointWriter: // transactions wait for both
+	case req.endsTransaction != nil && req.endsTransaction(b), req.Writer == settlementWriter: // transactions wait for both
 		return commitlog.Unblocking
 	case hasGroupState(topic):
 		return commitlog.GroupState

@@ -15,7 +15,7 @@ import (
 // appendFetched appends a leader's batches. On a full disk it tries again with the priority of the log. If that fails too,
 // it appends only the control batches at the beginning, with their own priority.
 func appendFetched(log *commitlog.Log, d fetchedData, leaderEpoch int32) (commitlog.AppendInfo, error) {
-	info, err := log.AppendAsFollower(d.records, leaderEpoch)
+	info, err := log.WithPriority(commitlog.Ordinary).WithHold(d.hold).AppendAsFollower(d.records, leaderEpoch)
 	if !vfs.IsNoSpace(err) {
 		return info, err
 	}

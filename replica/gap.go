@@ -145,19 +145,28 @@ func (e *elections) leadAll(ctx context.Context, accepted []acceptance) {
 	}
 }
 
-// recordLossesOf is step 1. For a gap that is appended later, it only raises the log's offset limit, which remembers the gap's end.
+// recordLossesOf is step 1, and first narrows the guesses in accepted. For a gap that is appended later, it only raises the limit of the
+// log's doubt, which remembers the gap's end.
 func (s *shared) recordLossesOf(ctx context.Context, accepted []acceptance) error {
 	var losses []replicastatus.Loss
 	var mirrored []acceptance
 	limits := map[protocol.TopicPartition]int64{}
 	now := time.Now()
-	for _, a := range accepted {
+	guesser := s.newGuesser()
+	for i := range accepted {
+		a := &accepted[i]
+		if a.remedy != appendLater {
+			var err error
+			if a.gap, err = guesser.narrow(ctx, a.gap, a.role); err != nil {
+				return err
+			}
+		}
 		switch {
 		case !a.gap.Exists():
 		case a.remedy == appendNow:
 			losses = append(losses, a.loss(now))
 		case a.remedy == copyAgain:
-			mirrored = append(mirrored, a)
+			mirrored = append(mirrored, *a)
 		case a.gap.IsGuess: // no replica knew the gap's end, so it is guessed later, from the end of the remote records
 			limits[a.partition.tp] = replicastatus.NoLimit
 		default:

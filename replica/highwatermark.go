@@ -14,12 +14,11 @@ type Committer struct {
 	roleState *roleState
 	watchers  *watchers
 
-	waiters              waiters      // the produces that wait for the high watermark
-	acks                 leaderAcks   // the produces with acks=1 that wait for the followers, as during a planned change of leader
-	uncovered            waiters      // the produces with acks=1 that wait until their records are covered (cover.go)
-	syncRequests         atomic.Int32 // the requests for an fsync that are not fulfilled yet; used by syncer
-	awaitingStableOffset atomic.Bool  // a goroutine of awaitStableOffset runs
-	unsettled            bool         // the periodic checks of ISRs and high watermarks include the partition; guarded by roleState.swapMu
+	waiters              waiters     // the produces that wait for the high watermark
+	acks                 leaderAcks  // the produces with acks=1 that wait for the followers, as during a planned change of leader
+	diskWaits            waiters     // the produces with acks=1 that wait for this broker's disk
+	awaitingStableOffset atomic.Bool // a goroutine of awaitStableOffset runs
+	unsettled            bool        // the periodic checks of ISRs and high watermarks include the partition; guarded by roleState.swapMu
 }
 
 // updateHighWatermark advances the high watermark, if this broker leads, and notifies
@@ -47,8 +46,8 @@ func (c *Committer) advanceLocked(r *role) (moved bool) {
 	if !leads {
 		return false
 	}
-	if r.needsCover() {
-		c.requestCover(r)
+	if r.needsSync() {
+		r.log.Durability.Request()
 	}
 	if !r.enoughInSync() { // below min.insync.replicas, no further records are committed
 		return false
@@ -66,7 +65,7 @@ func (c *Committer) advanceLocked(r *role) (moved bool) {
 // committableEnd returns the offset below which the leader and all followers that count have the records. The members of the ISR
 // count, and so do the replicas that a pending AlterPartition would add, and followers that have caught up and may join.
 func (c *Committer) committableEnd(r *role) int64 {
-	localEnd := r.coveredEnd()
+	localEnd := r.safeEnd()
 	if r.followers == nil {
 		return localEnd
 	}

@@ -9,7 +9,7 @@ import (
 
 // highWatermark returns the highest offset to which a leader may advance its high watermark. That is the lowest log end among:
 //
-//   - the leader, with localEnd. This is the end of its covered records (cover.go), and at most its log end offset leaderEnd.
+//   - the leader, with localEnd. This is the end of the records that it may acknowledge, and at most its log end offset leaderEnd.
 //   - the followers in maximalISR. This is the ISR plus the replicas that a pending AlterPartition request would add, since the
 //     controller may have added them already.
 //   - the followers that are about to join the ISR: they do not lag, and admitted allows them to join. Otherwise the high

@@ -89,7 +89,7 @@ func (r *Replicas) ReleaseAcks(canBeEvicted bool) {
 func (c *Committer) ReleaseAcks(canBeEvicted bool) {
 	mayAcknowledge := func(w *waiter) bool {
 		current := c.roleState.Load()
-		if !current.leads() || w.offset > current.coveredEnd() {
+		if !current.leads() || w.offset > current.safeEnd() {
 			return false
 		}
 		return c.AcknowledgeNow(&AppendResult{LeaderEpoch: current.leaderEpoch, LastOffset: w.offset - 1}, canBeEvicted)
@@ -106,7 +106,7 @@ func (c *Committer) acknowledgedRecordsAreOn(r *role, replicas ...int32) bool {
 
 // replicatedEnd returns the offset below which all in-sync replicas have a leader's records. Replicas that a pending
 // AlterPartition would add to the ISR count too.
-func (r *role) replicatedEnd() int64 { return min(r.endOn(r.maximalISR()), r.coveredEnd()) }
+func (r *role) replicatedEnd() int64 { return min(r.endOn(r.maximalISR()), r.safeEnd()) }
 
 // endOn returns the offset below which these in-sync replicas have a leader's records.
 func (r *role) endOn(replicas []int32) int64 {

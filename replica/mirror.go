@@ -59,7 +59,7 @@ func (l Leadership) AppendMirrored(batches []byte) error {
 		r.followers.appended(firstOffset)
 		const converted = false // the batches keep their format
 		l.partition.traffic.countAppend(info.Bytes, converted, &AppendResult{BaseOffset: info.FirstOffset, LastOffset: info.LastOffset})
-		return l.partition.Committer.flush(r, info.LastOffset+1, AcksAll)
+		return nil
 	})
 }
 
@@ -96,7 +96,7 @@ func (l Leadership) AbortMirrored(from, limit int64) (fits bool, err error) {
 			return err
 		}
 		r.followers.appended(first)
-		return l.partition.Committer.flush(r, next, AcksAll)
+		return nil
 	})
 	return fits, err
 }
@@ -139,7 +139,7 @@ func (l Leadership) EndMirror() (aborted []producerstate.Producer, err error) {
 			aborted = append(aborted, producer)
 		}
 		state.mirroring.Store(false)
-		return l.partition.Committer.flush(r, r.log.EndOffset(), AcksAll)
+		return nil
 	})
 	return aborted, err
 }

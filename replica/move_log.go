@@ -84,7 +84,7 @@ func (m *mover) switchToFuture(move *storage.Move) error {
 	if err := move.Complete(); err != nil { // makes the new log durable, and deletes the old one
 		return err
 	}
-	p.Committer.afterCover(nil) // Complete has made the records durable
+	p.Committer.afterSync(nil) // Complete has made the records durable
 	return nil
 }
 

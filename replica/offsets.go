@@ -31,6 +31,7 @@ type ListOffsetsRequest struct {
 	// Client is true for consumers, which see only committed records, and false for brokers.
 	Client        bool
 	ReadCommitted bool // clients only
+	HidesLastGap  bool // clients only; see ReadRequest
 	// FollowerAllowed also allows a response if this broker does not lead.
 	FollowerAllowed bool
 }
@@ -81,6 +82,9 @@ func (r *role) visibleTo(tp protocol.TopicPartition, req ListOffsetsRequest) vis
 	visible := visibleLog{end: hw}
 	if req.ReadCommitted {
 		visible.end = r.log.LastStableOffset()
+	}
+	if req.HidesLastGap {
+		visible.end = r.log.TrimBlanks(visible.end)
 	}
 	if r.epochStart > hw {
 		visible.errLagging = fmt.Errorf("%v: high watermark %d is below %d, where leader epoch %d began: %w",
@@ -183,7 +187,7 @@ func (p *Partition) OffsetsBefore(req ListOffsetsRequest, limit int) ([]int64, e
 	if err != nil {
 		return nil, p.roleState.translateLogError(err)
 	}
-	hw := log.HighWatermark()
+	hw := r.visibleTo(p.tp, req).end
 	if !req.Client || len(offsets) == 0 || offsets[0] <= hw {
 		return offsets, nil
 	}

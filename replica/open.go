@@ -46,7 +46,7 @@ func (o *logOpener) readConfigsForNewLogs(ctx context.Context, changes []RoleCha
 
 // noteMissing finds the logs that are not here, although an earlier process of this broker may have had them. It puts the new,
 // empty logs in doubt.
-func (o *logOpener) noteMissing(changes []RoleChange) {
+func (o *logOpener) noteMissing(changes []RoleChange, configs map[string]topicConfig) {
 	if o.topicExisted == nil {
 		return
 	}
@@ -55,7 +55,8 @@ func (o *logOpener) noteMissing(changes []RoleChange) {
 		_, here := o.store.Log(c.Partition)
 		// IsNew means that the partition cannot have been on this broker before.
 		if !here && !c.IsNew && o.topicExisted(c.Partition.Topic) {
-			o.store.Doubts.NoteMissing(c.Partition)
+			cfg := configs[c.Partition.Topic].cfg // without one, the log is not created, and the next attempt notes it again
+			o.store.Doubts.NoteMissing(c.Partition, cfg == nil || cfg.IsDurable())
 		}
 	}
 }

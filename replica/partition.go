@@ -50,7 +50,6 @@ type shared struct {
 	lagMax           time.Duration // replica.lag.time.max.ms
 	internalTopics   []string
 	view             *cluster.View
-	syncer           *syncer           // runs the fsyncs that flush.messages demands
 	doubts           doubts            // the logs that may have lost acknowledged records, for example in a power failure
 	expected         expectedFollowers // the in-sync followers that have not fetched from this new leader yet
 	unsettled        unsettled         // the led partitions whose ISR and high watermark need periodic checks
@@ -64,6 +63,7 @@ type shared struct {
 
 	// These are Config.RecordLosses and Config.StoreLostTails.
 	recordLosses, storeLostTails func(context.Context, []replicastatus.Loss) error
+	offsetBounds                 func(context.Context, int32) (*replicastatus.OffsetBounds, error) // Config.OffsetBounds
 
 	// Statistics since the start of the broker.
 	topics                      topics

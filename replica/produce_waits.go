@@ -87,13 +87,13 @@ func (c *Committer) completeWaiters(r *role) {
 func (c *Committer) failWaiters(err error) {
 	c.waiters.failAll(err)
 	c.acks.waiters.failAll(err)
-	c.uncovered.failAll(err)
+	c.diskWaits.failAll(err)
 }
 
 // failWaitersWithReasonOf fails the waiting produces with the reason why r cannot serve as leader. It builds no error if there
 // are no waiters, as in most partitions.
 func (c *Committer) failWaitersWithReasonOf(r *role) {
-	if c.waiters.empty() && c.acks.waiters.empty() && c.uncovered.empty() {
+	if c.waiters.empty() && c.acks.waiters.empty() && c.diskWaits.empty() {
 		return
 	}
 	err := r.checkLeader(c.roleState.tp, NoEpoch)

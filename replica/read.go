@@ -37,6 +37,10 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 		Diverging:        noDivergence,
 		Preferred:        NoReplica,
 	}
+	if req.HidesLastGap {
+		result.LastStableOffset = log.TrimBlanks(result.LastStableOffset)
+		result.HighWatermark = log.TrimBlanks(result.HighWatermark)
+	}
 	if req.Rack != "" && !req.fromFollower() {
 		result.Preferred = p.tracker.nearest(r, &req)
 		if result.Preferred != NoReplica {

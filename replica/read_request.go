@@ -12,6 +12,8 @@ type ReadRequest struct {
 	// MinOne returns the first batch even if it is larger than MaxBytes.
 	MinOne        bool
 	ReadCommitted bool
+	// HidesLastGap lets the log end before a gap that no record follows; see commitlog.Log.TrimBlanks.
+	HidesLastGap bool
 	// WithoutGaps is for a consumer that cannot handle the batches of a gap. At a gap, it waits until records follow.
 	WithoutGaps bool
 	// CurrentLeaderEpoch and LastFetchedEpoch are NoEpoch if the request has none.

@@ -94,12 +94,12 @@ func newShared(cfg Config, store *storage.Store, view *cluster.View) *shared {
 		lagMax:         cfg.Replication.LagTimeMax,
 		view:           view,
 		doubts:         doubts{store: store},
-		syncer:         newSyncer(store.Files().Budget(), cfg.Logger),
 		throttles:      cfg.Throttles.orUnlimited(),
 		guards:         guards{restore: cfg.Restore, lacksTiering: cfg.LacksTiering},
 		remoteReader:   cfg.RemoteReader,
 		producers:      cfg.Producers,
 		recordLosses:   cfg.RecordLosses,
+		offsetBounds:   cfg.OffsetBounds,
 		storeLostTails: cfg.StoreLostTails,
 		isrLog:         isrLog{logger: cfg.Logger},
 	}
@@ -136,7 +136,6 @@ func (r *Replicas) addRepairParts(cfg Config) {
 // Start starts the background work: syncing partitions with flush.messages, repairing damaged logs, replicating the partitions
 // that this broker follows, and checking the ISRs of those that it leads.
 func (r *Replicas) Start(context.Context) error {
-	r.shared.syncer.start()
 	r.mover.start()
 	r.tasks.Go(r.stepDowns.run)
 	r.tasks.Go(r.repairs.run)
@@ -160,7 +159,6 @@ func (r *Replicas) Stop(context.Context) error {
 		r.shared.isrProposals.tasks.Stop()
 		r.shared.leadershipChecks.tasks.Stop()
 	}
-	r.shared.syncer.stop()
 	for p := range r.table.all() {
 		p.Committer.failWaiters(fmt.Errorf("%v: the broker is stopping: %w", p.tp, kerr.NotLeaderForPartition))
 	}
@@ -173,7 +171,7 @@ func (r *Replicas) becameDurable(partitions []protocol.TopicPartition) {
 	var woken Wakeups
 	for _, tp := range partitions {
 		if p := r.table.get(tp); p != nil && p.roleState.Load().leads() {
-			p.Committer.afterCover(&woken)
+			p.Committer.afterSync(&woken)
 		}
 	}
 	woken.Run()

@@ -72,7 +72,7 @@ func (s roleSwapper) beginLeadership(next *role) {
 // resumeAsLeader lets the waiting produces go on under the new leader role r.
 func (s roleSwapper) resumeAsLeader(r *role) {
 	s.committer.completeWaiters(r)        // the produces with acks=all
-	s.committer.completeCoveredProduces() // the produces with acks=1 that wait, as during a change of leader
+	s.committer.completeDiskWaits()       // the produces with acks=1 that wait, as during a change of leader
 	s.shared.expected.add(s.roleState, r) // tracks the in-sync followers until their first fetch
 }
 

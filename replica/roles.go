@@ -106,7 +106,7 @@ func (r *Roles) applyAll(controllerEpoch int32, changes []RoleChange, configs ma
 	if err := r.checkController(controllerEpoch); err != nil { // again, because a newer controller may have sent a request meanwhile
 		return nil, err
 	}
-	r.logs.noteMissing(changes) // if a log should be here but is missing, the new, empty log is in doubt
+	r.logs.noteMissing(changes, configs) // if a log should be here but is missing, the new, empty log is in doubt
 	// Make the changes in parallel. Every change is made, but Apply does not wait for one whose disk hangs, whether the hang began
 	// before the change or during it. Such a change runs in the background, and respondDuringHang supplies its entry in errs.
 	errs = partitionChanges{

@@ -90,28 +90,8 @@ func (t *Transactions) EndTransaction(producer producerstate.Producer, epoch int
 	t.Partition.appendForCoordinator(marker, req, done)
 }
 
-// FinishSettling stores in the log that its gap is settled. For that it appends a sync point, an empty batch that each replica syncs.
-// done is called as in AppendMarker.
+// FinishSettling stores in the log that its gap is settled. done is called as in AppendMarker.
 func (t *Transactions) FinishSettling(done func(offset int64, err error)) {
-	t.Partition.appendSyncPoint(t.LeaderEpoch, done)
-}
-
-// SyncEverywhere makes the in-sync replicas of an internal topic's partition sync what they have now. It fails while a gap is
-// unsettled. done is called as in AppendMarker.
-func (p *Partition) SyncEverywhere(done func(offset int64, err error)) {
-	r := p.roleState.Load()
-	if err := r.checkLeader(p.tp, NoEpoch); err != nil {
-		done(-1, err)
-		return
-	}
-	if err := r.checkSettled(p.tp); err != nil {
-		done(-1, err)
-		return
-	}
-	p.appendSyncPoint(r.leaderEpoch, done)
-}
-
-func (p *Partition) appendSyncPoint(ledSince int32, done func(offset int64, err error)) {
-	req := AppendRequest{Acks: AcksAll, LedSince: ledSince, Writer: syncPointWriter}
-	p.appendForCoordinator(record.SyncPoint(time.Now().UnixMilli()), req, done)
+	req := AppendRequest{Acks: AcksAll, LedSince: t.LeaderEpoch, Writer: settlementWriter}
+	t.Partition.appendForCoordinator(record.Settlement(time.Now().UnixMilli()), req, done)
 }

@@ -47,12 +47,6 @@ func (p *Partition) appendForCoordinator(batch record.Batch, req AppendRequest, 
 		done(-1, err)
 		return
 	}
-	if batch.WantsSync() { // the followers see the same mark, and sync before their next fetch
-		if err := p.SyncAsLeader(r.LastOffset + 1); err != nil {
-			done(-1, err)
-			return
-		}
-	}
 	if req.Acks == AcksAll {
 		// NotifyAt calls the callback when the high watermark has passed the batch. If that is so already, it only returns true.
 		// The ignored result is a function that cancels the wait.
@@ -62,19 +56,6 @@ func (p *Partition) appendForCoordinator(batch record.Batch, req AppendRequest, 
 		}
 	}
 	done(r.BaseOffset, nil)
-}
-
-// SyncAsLeader makes sure that the records below upTo are on the disk before they are acknowledged. Errors are those of Partition.Log
-// and Partition.Append.
-func (p *Partition) SyncAsLeader(upTo int64) error {
-	log, err := p.Log()
-	if err != nil || log.Durability.IsOn() {
-		return err
-	}
-	if err := log.Flusher.Sync(upTo); err != nil {
-		return p.roleState.translateLogError(err)
-	}
-	return nil
 }
 
 // DeleteRecords moves the log start offset to offset, or to the high watermark if that is lower.

@@ -66,7 +66,8 @@ func (l Leadership) ContinueLog(ctx context.Context, c Continuation) error {
 	if log.MirrorState().ExpectsSource() {
 		a.remedy = copyAgain
 	}
-	if err := p.shared.recordLossesOf(ctx, []acceptance{a}); err != nil {
+	accepted := []acceptance{a}
+	if err := p.shared.recordLossesOf(ctx, accepted); err != nil {
 		return err
 	}
 	// setRole keeps appends and role changes out meanwhile. The function returns no new role, so the current one stays.
@@ -78,7 +79,7 @@ func (l Leadership) ContinueLog(ctx context.Context, c Continuation) error {
 		if current.leaderEpoch != a.role.leaderEpoch { // the new election may need a larger gap
 			return nil, fmt.Errorf("%v has a new leader epoch: %w", p.tp, kerr.NotLeaderForPartition)
 		}
-		if err := current.continueLog(c, a); err != nil {
+		if err := current.continueLog(c, accepted[0]); err != nil {
 			return nil, err
 		}
 		p.shared.doubts.clear(log)

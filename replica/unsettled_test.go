@@ -44,7 +44,7 @@ func TestOnlyUnsettledLeadersAreChecked(t *testing.T) {
 func TestFailedChangeOfALogIsCommitted(t *testing.T) {
 	w := newWorld(t)
 	p := w.leads(t0, 0)
-	mustAppend(t, p, produce, batch(t, 0, 1)) // the first append to a log is committed only after its offset limit is stored
+	mustAppend(t, p, produce, batch(t, 0, 1))
 	w.replicas.unsettledLeaders()
 	failure := errors.New("the second batch is refused")
 	err := Leadership{partition: p}.changeLog(&p.roleState.logMu, func(r *role) error {

@@ -274,7 +274,7 @@ func TestManyWatchers(t *testing.T) {
 func TestWakeups(t *testing.T) {
 	w := newWorld(t)
 	p := w.leads(t0, 5)
-	mustAppend(t, p, produce, batch(t, 0, 1)) // the first append to a log is committed only after its offset limit is stored
+	mustAppend(t, p, produce, batch(t, 0, 1))
 	ran := make(chan int, 10)
 	var watchers [3]recorder
 	for i := range watchers {

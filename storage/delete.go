@@ -93,7 +93,6 @@ func (s *Store) delete(tp protocol.TopicPartition) (*directory, error) {
 	s.table.remove(pl)
 	pl.log.Abandon()
 	d.forget(pl)
-	d.limits.remove(pl)
 	if err := d.renameForDeletion(filepath.Base(pl.log.Dir()), tp); err != nil {
 		return nil, storageError(err)
 	}

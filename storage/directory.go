@@ -11,10 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
-	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/journal"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -66,7 +64,6 @@ type directory struct {
 	changes     changes
 	checkpoints checkpoints
 	journal     *journal.Journal
-	limits      offsetLimits
 	generation  generation
 	doubtsFile  doubtsFile
 	removals    removals // deleted partitions whose files still exist
@@ -95,13 +92,6 @@ func newDirectory(path string, fsys vfs.FS, reserve int64, failed chan<- *direct
 	d.fs = &watchedFS{fs: fsys, dir: d}
 	d.space = diskSpace{dir: d, fs: fsys, reserveSize: reserve, becameFull: make(chan struct{}, 1)}
 	d.checkpoints.dir = d
-	d.limits = offsetLimits{
-		dir:     d,
-		request: make(chan struct{}, 1),
-		mu:      budget.NewSlots(1),
-		entries: map[*partitionLog]*limitEntry{},
-		stale:   map[protocol.TopicPartition]bool{},
-	}
 	d.aside.dir = d
 	d.scrubFile = scrubFile{dir: d, request: make(chan struct{}, 1)}
 	return d

@@ -10,8 +10,7 @@
 //   - A job of the scrubber reads logs of one directory. It is the periodic pass through all logs, or an operator's request for a topic.
 //   - A log is in doubt if it may lack records that this broker has acknowledged, for example after a power failure. The doubt is
 //     proven if the log is certainly short, missing or set back.
-//   - An offset limit is a stored offset that no acknowledged record of a log reaches. It bounds what a power failure can have lost.
-//     The logs of durable topics need none.
+//   - The limit of a log in doubt is an offset that none of its lost records reaches.
 //   - The reserve is a file that holds disk space back for the time when the disk is full.
 //   - Each log directory has a flusher, which syncs its logs in the background.
 //   - A log or a log directory is set back if an older state of its files has replaced the last one, as with a snapshot of the disk.
@@ -36,7 +35,6 @@
 //	gracchus-log-doubts.json          the logs that may have lost records, see [Doubts]
 //	gracchus-journal                  the latest appends to durable logs, see package journal; a clean stop removes it
 //	gracchus-failed-sync              if this empty file exists, the next start drops the page cache (failed_sync.go)
-//	gracchus-offset-limits            per busy log that is not durable: no acknowledged offset reaches this one, see commitlog.Limit
 //	gracchus-aside.orders-0.….log     committed records that a truncation has removed, see [AsideFile]
 //	gracchus-damaged.orders-0.….log   damaged bytes that a repair has replaced
 //	orders-0/, orders-1/, …           partition logs, see package commitlog

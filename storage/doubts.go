@@ -3,6 +3,7 @@ package storage
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
@@ -22,12 +23,13 @@ type Doubts struct {
 	dirs    Directories
 	missing missingLogs // set by load
 
-	mu   sync.Mutex // guards the fields below; never held while a file is written
-	logs map[protocol.TopicPartition]Evidence
+	mu         sync.Mutex // guards the fields below; never held while a file is written
+	logs       map[protocol.TopicPartition]Evidence
+	notDurable map[protocol.TopicPartition]bool // see not_durable.go
 	// keepsTraces means that the files also have what the start has shown about missing logs. The start destroys that evidence, and
 	// the broker may stop again before the controller has told it which logs it should have.
 	keepsTraces bool
-	changeCount int64 // counts the changes of the map logs
+	changeCount int64 // counts the changes of the fields above
 	lastRaise   int64 // the value of changeCount when a doubt was last added or made stronger
 }
 
@@ -78,14 +80,25 @@ func (d *Doubts) MayExist() bool {
 	return len(d.logs) > 0 || d.missing.mayExist()
 }
 
+// AreResolved reports whether the broker has all the logs that it should have, and none of them is in doubt.
+func (d *Doubts) AreResolved() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.logs) == 0 && !d.keepsTraces && !d.dirs.anyOffline()
+}
+
 // NoteMissing records that a partition should have a log here, and has none. Store.Create saves all recorded doubts before it
 // creates a log that is in doubt. A caller with many partitions should therefore record them all first, so that one write for
-// each log directory is enough.
-func (d *Doubts) NoteMissing(tp protocol.TopicPartition) {
+// each log directory is enough. isDurable is the topic's setting.
+func (d *Doubts) NoteMissing(tp protocol.TopicPartition, isDurable bool) {
 	if d.dirs.anyOffline() {
 		return // the log may be in the offline directory, and Store.Create refuses to create it again
 	}
-	d.raise(tp, d.missing.evidence(tp))
+	e := d.missing.evidence(tp)
+	if d.missing.afterReboot && !isDurable { // the reboot may have taken all of its records, and every trace
+		e.Limit = replicastatus.NoLimit
+	}
+	d.raise(tp, e)
 }
 
 // AllMissingNoted must be called when the broker has applied its first roles, or knows that it has none.
@@ -150,6 +163,11 @@ func (d *Doubts) Clear(tp protocol.TopicPartition) {
 	if len(d.logs) == 0 {
 		d.logs = nil // it may have held all partitions, and a map never shrinks
 	}
+	d.saveSoon()
+}
+
+// saveSoon notes a change, and has it saved in the background. The caller holds mu.
+func (d *Doubts) saveSoon() {
 	d.changeCount++
 	for _, dir := range d.dirs {
 		async.Signal(dir.urgentSaveRequest)
@@ -180,7 +198,7 @@ func (d *Doubts) save(dir *directory) error {
 		d.mu.Unlock()
 		return nil
 	}
-	content := fileContent{logs: map[protocol.TopicPartition]Evidence{}, directories: len(d.dirs)}
+	content := fileContent{logs: map[protocol.TopicPartition]Evidence{}, notDurable: slices.Collect(maps.Keys(d.notDurable)), directories: len(d.dirs)}
 	if d.keepsTraces {
 		content.mayLackDisk = d.missing.mayLackDisk
 		for tp := range d.missing.limits {

@@ -33,6 +33,8 @@ type savedDoubts struct {
 	Outdated map[string][]int32 `json:"outdated,omitempty"`
 	// Durable lists the logs with Evidence.WasDurable. They are in Rebooted too.
 	Durable map[string][]int32 `json:"durable,omitempty"`
+	// NotDurable lists the logs that acknowledge unsynced records. They need not be in doubt.
+	NotDurable map[string][]int32 `json:"not_durable,omitempty"`
 	// Limits has Evidence.Limit by topic and partition.
 	Limits map[string]map[int32]int64 `json:"limits,omitempty"`
 	// Directories is the number of the broker's log directories. It shows the next process that one has left log.dirs.
@@ -69,14 +71,15 @@ type doubtsFile struct {
 
 // fileContent is what doubtsFile reads and writes.
 type fileContent struct {
-	logs map[protocol.TopicPartition]Evidence
+	logs       map[protocol.TopicPartition]Evidence
+	notDurable []protocol.TopicPartition
 	// sameBoot means that the lock file's id shows that the host has not rebooted since the file was written, and that the
 	// directory was not copied.
 	sameBoot    bool
 	directories int // 0 if the file does not say
-	// showsRebootWithoutLimits means that the file is from before format 15, which began the offset limits, and from another boot.
-	showsRebootWithoutLimits bool
-	mayLackDisk              bool
+	// showsRebootOfOldFormat means that the file is from another boot, and from before format 15, in which no log was durable.
+	showsRebootOfOldFormat bool
+	mayLackDisk            bool
 }
 
 // read returns the content of the file. A missing file has no doubts. read also initializes f. directories is the number of the
@@ -103,15 +106,15 @@ func (f *doubtsFile) read(dir *directory, fileID func(string) (string, error), d
 	sameLock := saved.Lock == f.ownLockID
 	// A process starts without doubts. If the file has none either, and says the same about the directory, it need not be written
 	// until a doubt arises.
-	f.contentIsKnown = sameLock && len(logs) == 0 && saved.Format == storedFormat && saved.Directories == directories
+	f.contentIsKnown = sameLock && len(logs)+len(saved.NotDurable) == 0 && saved.Format == storedFormat && saved.Directories == directories
 	sameBoot := sameLock && f.ownLockID != "" && !dir.droppedCache // two unknown ids prove nothing
 	if !hasTrailer(data) {                                         // the next write adds the checksum
 		f.contentIsKnown = false
 	}
 	otherBoot := !sameLock && f.ownLockID != "" && saved.Lock != ""
 	return fileContent{
-		logs: logs, sameBoot: sameBoot, directories: saved.Directories, mayLackDisk: saved.MayLackDisk,
-		showsRebootWithoutLimits: otherBoot && saved.Directories == 0,
+		logs: logs, notDurable: partitionsIn(saved.NotDurable), sameBoot: sameBoot, directories: saved.Directories, mayLackDisk: saved.MayLackDisk,
+		showsRebootOfOldFormat: otherBoot && saved.Directories == 0,
 	}, nil
 }
 
@@ -145,16 +148,22 @@ func (s *savedDoubts) evidence() map[protocol.TopicPartition]Evidence {
 			}
 		}
 	}
-	for topic, partitions := range s.Durable {
-		for _, partition := range partitions {
-			tp := protocol.TopicPartition{Topic: topic, Partition: partition}
-			if e := logs[tp]; e.Doubt == replicastatus.Rebooted {
-				e.WasDurable = true
-				logs[tp] = e
-			}
+	for _, tp := range partitionsIn(s.Durable) {
+		if e := logs[tp]; e.Doubt == replicastatus.Rebooted {
+			e.WasDurable = true
+			logs[tp] = e
 		}
 	}
 	return logs
+}
+
+func partitionsIn(topics map[string][]int32) (list []protocol.TopicPartition) {
+	for topic, partitions := range topics {
+		for _, partition := range partitions {
+			list = append(list, protocol.TopicPartition{Topic: topic, Partition: partition})
+		}
+	}
+	return list
 }
 
 // lockID returns the id of the directory's lock file, or "" if this system has no such ids.
@@ -174,7 +183,11 @@ func (f *doubtsFile) write(dir *directory, content fileContent) error {
 	saved := savedDoubts{
 		Version: doubtsFileVersion, Format: storedFormat, Lock: f.ownLockID, Directories: content.directories, MayLackDisk: content.mayLackDisk,
 		Rebooted: map[string][]int32{}, Short: map[string][]int32{}, Missing: map[string][]int32{},
-		Outdated: map[string][]int32{}, Durable: map[string][]int32{}, Limits: map[string]map[int32]int64{},
+		Outdated: map[string][]int32{}, Durable: map[string][]int32{}, NotDurable: map[string][]int32{}, Limits: map[string]map[int32]int64{},
+	}
+	slices.SortFunc(content.notDurable, protocol.TopicPartition.Compare)
+	for _, tp := range content.notDurable {
+		saved.NotDurable[tp.Topic] = append(saved.NotDurable[tp.Topic], tp.Partition)
 	}
 	byDoubt := saved.byDoubt()
 	for tp, e := range content.logs {

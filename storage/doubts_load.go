@@ -24,7 +24,7 @@ func (s *Store) loadDoubts(l *loader) {
 // checkpoints are rewritten, because their old entries are the evidence for the doubts.
 // doubtsFile.read uses fileID to find out whether the host has rebooted since the file was written.
 func (d *Doubts) load(l *loader, fileID func(path string) (string, error)) {
-	mayHaveLostWrites := map[*directory]bool{}
+	stops := map[*directory]lastStop{}
 	saved := map[protocol.TopicPartition]Evidence{}
 	for dir := range d.dirs.online() {
 		file, err := dir.doubtsFile.read(dir, fileID, len(d.dirs))
@@ -38,20 +38,22 @@ func (d *Doubts) load(l *loader, fileID func(path string) (string, error)) {
 		// Unsynced records can be lost only if the host has rebooted without a clean stop of the broker. If only the process has
 		// died, the kernel still has all that was written.
 		uncleanReboot := !dir.lastStopClean && !file.sameBoot
-		mayHaveLostWrites[dir] = uncleanReboot || err != nil || dir.lacksEnds // without readable files, assume the worst
-		if uncleanReboot && file.showsRebootWithoutLimits {
-			l.limits[dir] = savedLimits{areUnknown: true}
+		stop := lastStop{
+			mayHaveLostWrites: uncleanReboot || err != nil || dir.lacksEnds, // without readable files, assume the worst
+			noLogWasDurable:   uncleanReboot && file.showsRebootOfOldFormat,
 		}
+		stops[dir] = stop
 		for tp, e := range file.logs {
 			saved[tp] = saved[tp].merge(e)
 		}
-		d.missing.noteDirectory(l, dir, uncleanReboot, file.directories > len(d.dirs) || file.mayLackDisk)
+		d.missing.noteDirectory(dir, uncleanReboot, file.directories > len(d.dirs) || file.mayLackDisk || stop.noLogWasDurable)
 		d.missing.mayLackDisk = d.missing.mayLackDisk || dir.generation.isSetBack // it may have got any log since
 	}
 	// Only the open logs get their saved doubts back. The logs of an offline directory are not open, so the next save drops their
 	// doubts from the files of the online directories. The offline directory's file is not rewritten, and keeps them.
 	for _, pl := range l.table.onlineLogs() {
-		d.raise(pl.tp, l.examine(pl, saved[pl.tp], mayHaveLostWrites[pl.dir]))
+		d.raise(pl.tp, l.examine(pl, saved[pl.tp], stops[pl.dir]))
+		d.setDurable(pl.tp, pl.log.Durability.IsOn()) // the start has synced the durable logs
 	}
 	d.missing.findLimits(l, saved)
 	if d.missing.mayLackDisk || len(d.missing.limits) > 0 {
@@ -60,26 +62,32 @@ func (d *Doubts) load(l *loader, fileID func(path string) (string, error)) {
 	}
 }
 
+// lastStop is what the start knows about the end of the last process in one log directory.
+type lastStop struct {
+	mayHaveLostWrites bool
+	noLogWasDurable   bool
+}
+
 // examine adds what this start shows about a log to the evidence of earlier starts.
-func (l *loader) examine(pl *partitionLog, earlier Evidence, mayHaveLostWrites bool) Evidence {
+func (l *loader) examine(pl *partitionLog, earlier Evidence, stop lastStop) Evidence {
 	if pl.dir.generation.isSetBack {
 		return earlier.merge(outdated)
 	}
 	checkpointed := max(l.checkpointedEnd(pl.dir, pl.tp), pl.log.LostBelow())
-	found := Evidence{AfterReboot: mayHaveLostWrites}
+	found := Evidence{AfterReboot: stop.mayHaveLostWrites}
 	switch {
 	case pl.log.EndOffset() < checkpointed:
 		found.Doubt = replicastatus.Short
-		found.Limit = boundOfProvenLoss(pl.dir, max(l.limitOf(pl.tp), earlier.Limit), checkpointed)
-	case mayHaveLostWrites:
+		found.Limit = boundOfProvenLoss(pl.dir, earlier.Limit, checkpointed)
+	case stop.mayHaveLostWrites:
 		found.Doubt = replicastatus.Rebooted
-		found.Limit = l.limitOf(pl.tp)
 		found.WasDurable = l.wasDurable(pl.dir, pl.tp)
 	}
-	dependsOnLimit := found.Doubt.Proven() || found.Doubt == replicastatus.Rebooted && pl.log.Limit().IsNeeded()
-	dependsOnJournal := mayHaveLostWrites && pl.log.Durability.UsesJournal()
-	if dependsOnLimit && l.limits[pl.dir].areUnknown || dependsOnJournal && l.journals[pl.dir].Damage != nil {
+	wasNotDurable := stop.noLogWasDurable || l.wasNotDurable(pl.dir, pl.tp)
+	lacksJournal := pl.log.Durability.UsesJournal() && l.journals[pl.dir].Damage != nil
+	if stop.mayHaveLostWrites && (wasNotDurable || lacksJournal) {
 		found.Limit = replicastatus.NoLimit
+		found.WasDurable = false
 	}
 	return earlier.merge(found)
 }
@@ -89,20 +97,12 @@ func (l *loader) checkpointedEnd(dir *directory, tp protocol.TopicPartition) int
 	return max(l.onDisk[dir][recoveryPoints][tp], l.onDisk[dir][highWatermarks][tp])
 }
 
-// limitOf returns the stored offset limit of a partition, or 0. Two directories have one if the log was moving between them.
-func (l *loader) limitOf(tp protocol.TopicPartition) (limit int64) {
-	for _, saved := range l.limits {
-		limit = max(limit, saved.limits[tp])
-	}
-	return limit
-}
-
-// boundOfProvenLoss returns Evidence.Limit for a log that has lost the records below checkpointed.
+// boundOfProvenLoss returns Evidence.Limit for a log that has lost the records below checkpointed. limit is that of earlier starts.
 func boundOfProvenLoss(dir *directory, limit, checkpointed int64) int64 {
 	if dir.lastStopClean { // the checkpoints are exact
 		return max(limit, checkpointed)
 	}
-	if limit < checkpointed { // the disk has lost synced records, or Kafka has written the log, so no limit covers the loss
+	if limit < checkpointed { // the log has gone on after the checkpoint, for any number of offsets
 		return replicastatus.NoLimit
 	}
 	return limit

@@ -8,22 +8,22 @@ import (
 // missingLogs is what the broker's start has shown about logs that are not here. Only the controller knows which logs should be.
 // It does not change after the start.
 type missingLogs struct {
-	// mayLackDisk means that a log directory is new, was set back, has left log.dirs, or has lost its offset limits. Any log may have
-	// been there.
+	// mayLackDisk means that a log directory is new, was set back or has left log.dirs, or that it may have lost logs without a trace.
+	// Any log may have been there.
 	mayLackDisk bool
 	afterReboot bool // the host has rebooted without a clean stop, which may explain a missing log
-	// limits has Evidence.Limit for the logs that are missing, but have left a "trace": an entry in a checkpoint, limits or doubts
+	// limits has Evidence.Limit for the logs that are missing, but have left a "trace": an entry in a checkpoint or doubts
 	// file. If all disks are here, any other log was never created, or had acknowledged nothing.
 	limits map[protocol.TopicPartition]int64
 	// lostOtherwise has the logs that this reboot cannot have removed: they had synced records, or were damaged before.
 	lostOtherwise map[protocol.TopicPartition]bool
 }
 
-// noteDirectory must be called before the directory's doubts are saved. hadMore means that an earlier process may have had a further disk.
-func (m *missingLogs) noteDirectory(l *loader, dir *directory, uncleanReboot, hadMore bool) {
+// noteDirectory must be called before the directory's doubts are saved. mayLackLogs is another cause of mayLackDisk.
+func (m *missingLogs) noteDirectory(dir *directory, uncleanReboot, mayLackLogs bool) {
 	history, err := dir.history()
 	mayBeNew := err != nil || history == NeverLoaded
-	m.mayLackDisk = m.mayLackDisk || mayBeNew || hadMore || l.limits[dir].areUnknown
+	m.mayLackDisk = m.mayLackDisk || mayBeNew || mayLackLogs
 	m.afterReboot = m.afterReboot || uncleanReboot
 }
 
@@ -44,12 +44,12 @@ func (m *missingLogs) findLimits(l *loader, saved map[protocol.TopicPartition]Ev
 			m.afterReboot = true
 		}
 	}
+	for tp := range l.notDurable {
+		note(tp, replicastatus.NoLimit)
+	}
 	for dir, offsets := range l.onDisk {
 		if !dir.online() {
 			continue
-		}
-		for tp, limit := range l.limits[dir].limits {
-			note(tp, limit)
 		}
 		for tp, synced := range offsets[recoveryPoints] {
 			if synced > 0 && l.table.get(tp) == nil {
@@ -57,8 +57,7 @@ func (m *missingLogs) findLimits(l *loader, saved map[protocol.TopicPartition]Ev
 			}
 		}
 		for tp := range offsets[highWatermarks] {
-			limit := max(l.limitOf(tp), saved[tp].Limit)
-			note(tp, boundOfProvenLoss(dir, limit, l.checkpointedEnd(dir, tp)))
+			note(tp, boundOfProvenLoss(dir, saved[tp].Limit, l.checkpointedEnd(dir, tp)))
 		}
 	}
 }

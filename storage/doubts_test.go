@@ -90,7 +90,7 @@ func TestDoubtAfterStart(t *testing.T) {
 func TestDoubtLastsUntilItIsCleared(t *testing.T) {
 	mem := vfstest.NewMem()
 	s := loadedAfterBoot(t, mem, "1", "/a", "/b")
-	s.Doubts.NoteMissing(tp("t", 0))
+	s.Doubts.NoteMissing(tp("t", 0), true)
 	if _, err := s.Create(tp("t", 0), protocol.TopicID{1}, smallTopic(), false); err != nil {
 		t.Fatal(err)
 	}
@@ -113,14 +113,14 @@ func TestLogIsNotMissingWhileADirectoryIsOffline(t *testing.T) {
 	put(t, mem, "/b", "a file instead of the directory")
 	s := loadedAfterBoot(t, mem, "1", "/a", "/b")
 	defer stop(t, s)
-	s.Doubts.NoteMissing(tp("t", 0))
+	s.Doubts.NoteMissing(tp("t", 0), true)
 	wantDoubt(t, s, "with an offline directory", replicastatus.NoDoubt)
 }
 
 func TestNewPartitionHasNoDoubt(t *testing.T) {
 	s := loadedAfterBoot(t, vfstest.NewMem(), "1", "/a")
 	defer stop(t, s)
-	s.Doubts.NoteMissing(tp("t", 0)) // of an earlier topic with this name
+	s.Doubts.NoteMissing(tp("t", 0), true) // of an earlier topic with this name
 	mustCreate(t, s, tp("t", 0))
 	wantDoubt(t, s, "after its creation", replicastatus.NoDoubt)
 }

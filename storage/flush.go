@@ -21,6 +21,8 @@ import (
 type flusher struct {
 	dir             *directory
 	table           *logTable
+	doubts          *Doubts
+	bounds          *Bounds
 	checkpointEvery time.Duration // how often recovery points are written
 	onDurable       func([]protocol.TopicPartition)
 
@@ -33,6 +35,8 @@ func (s *Store) newFlusher(d *directory) *flusher {
 	return &flusher{
 		dir:             d,
 		table:           s.table,
+		doubts:          &s.Doubts,
+		bounds:          &s.Bounds,
 		checkpointEvery: s.cfg.RecoveryCheckpointInterval,
 		onDurable:       s.announceDurable,
 		pollIntervals:   newPollIntervals(),
@@ -58,6 +62,7 @@ func (f *flusher) run(ctx context.Context) {
 			if ctx.Err() != nil || !d.online() {
 				return
 			}
+			f.bounds.raiseFor(pl)
 			if err := f.flushLog(pl, previousCheckAt, now); err != nil {
 				if fatal := f.handleError(pl, err); fatal {
 					return
@@ -91,6 +96,9 @@ func (f *flusher) addChanged() {
 		pl := f.table.getInDir(f.dir, tp)
 		if pl == nil { // the partition has left this directory
 			f.pollIntervals.set(tp, defaultPollInterval)
+			if f.table.get(tp) == nil {
+				f.doubts.setDurable(tp, true) // the list need not have a deleted log
+			}
 			continue
 		}
 		f.pollIntervals.set(tp, pl.pollInterval())

@@ -6,12 +6,16 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// flushLog is the flusher's check of one log. It syncs the log for one of three reasons:
+// flushLog is the flusher's check of one log. It syncs the log for one of these reasons:
 //
+//   - Its topic has become durable.
 //   - flush.ms has passed for some of its records.
 //   - The log has rolled, and the old (sealed) segment is not durable yet.
 //   - Recovery after a crash would have too much to check.
 func (f *flusher) flushLog(pl *partitionLog, previousCheckAt, now time.Time) error {
+	if err := f.updateDurability(pl); err != nil {
+		return err
+	}
 	synced := pl.log.Flusher.SyncedOffset()
 	end := pl.log.EndOffset()
 	isSynced := synced >= end

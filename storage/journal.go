@@ -43,8 +43,7 @@ func (d *directory) readJournal() *journal.Contents {
 // wasDurable reports whether the last process has acknowledged only durable records of a log, and the journal has kept them.
 func (l *loader) wasDurable(d *directory, tp protocol.TopicPartition) bool {
 	contents := l.journals[d]
-	hadLimit := l.limits[d].areUnknown || l.limitOf(tp) > 0
-	return contents.Exists && contents.Damage == nil && d.hasOwnFiles && !hadLimit
+	return contents.Exists && contents.Damage == nil && d.hasOwnFiles && !l.wasNotDurable(d, tp)
 }
 
 // syncReplayed is step 2.
@@ -72,6 +71,9 @@ func (l *loader) closeJournals() {
 // beginJournal takes steps 3 and 4. If the disk is too full for them, it is called again when there is room.
 func (d *directory) beginJournal(doubts *Doubts) error {
 	if err := doubts.saveIfFileLacksDoubt(d); err != nil {
+		return err
+	}
+	if err := d.removeLimitsFile(); err != nil {
 		return err
 	}
 	if err := d.forgetFailedSync(); err != nil {

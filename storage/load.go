@@ -43,6 +43,7 @@ func (s *Store) Load(ctx context.Context, topicConfig func(topic string) *config
 	for d := range s.Directories.online() {
 		file, _ := d.doubtsFile.read(d, s.cfg.FileID, len(s.Directories)) // loadDoubts handles an error
 		d.sameBoot = file.sameBoot
+		l.noteNotDurable(d, file)
 	}
 	s.Placement.setMissing(l.findMissing())
 	stopReport := s.reportProgress(l)
@@ -52,11 +53,13 @@ func (s *Store) Load(ctx context.Context, topicConfig func(topic string) *config
 		return err
 	}
 	l.syncReplayed()
+	for _, pl := range s.table.onlineLogs() {
+		s.Bounds.raiseFor(pl)
+	}
 	s.Generations.load()
 	s.loadDoubts(l)
 	s.Mover.continueMoves()
 	for d := range s.Directories.online() {
-		d.limits.load(l.limits[d])
 		d.loaded.Store(true) // from here on, a truncation or a stop rewrites the checkpoints too
 		// Recovery may have changed the logs' offsets, so rewrite the checkpoints. If the disk is too full for that, the directory
 		// stays online, but nothing is appended until the checkpoints are written.
@@ -79,11 +82,11 @@ type loader struct {
 	opener  logOpener
 	configs map[string]*config.Topic // by topic
 
-	onDisk   map[*directory]*checkpointOffsets
-	limits   map[*directory]savedLimits
-	journals map[*directory]*journal.Contents
-	jobs     []*foundDir // the logs to open, in order; a job's cost is the number of bytes that its recovery must read
-	allBytes int64       // the sum of the jobs' costs
+	onDisk     map[*directory]*checkpointOffsets
+	journals   map[*directory]*journal.Contents
+	notDurable map[protocol.TopicPartition]bool // the logs that were not durable when the last process crashed
+	jobs       []*foundDir                      // the logs to open, in order; a job's cost is the number of bytes that its recovery must read
+	allBytes   int64                            // the sum of the jobs' costs
 
 	doneLogs, doneBytes atomic.Int64 // for the reports of progress
 }

@@ -16,13 +16,10 @@ import (
 // first, so that the load does not end with one worker busy on a long recovery.
 func (l *loader) plan(ctx context.Context, dirs Directories, all []*foundDir) error {
 	l.onDisk = map[*directory]*checkpointOffsets{}
-	l.limits = map[*directory]savedLimits{}
+	l.notDurable = map[protocol.TopicPartition]bool{}
 	l.journals = map[*directory]*journal.Contents{}
 	for d := range dirs.online() {
 		offsets, err := d.beginLoading()
-		if err == nil {
-			l.limits[d], err = d.loadLimits()
-		}
 		if err != nil {
 			d.fail(err)
 		}

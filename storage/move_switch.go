@@ -129,9 +129,6 @@ func (m *Move) Complete() error {
 	m.to.checkFlushInterval() // wakes the flusher if the log has a short flush.ms
 	m.from.dir.forget(m.from) // removes the old log from the source's checkpoint files
 	err := m.syncNewLog()
-	if err == nil { // until now, a power failure could bring the old log back
-		m.from.dir.limits.remove(m.from)
-	}
 	async.Signal(m.to.dir.checkpointRequest)
 	if err != nil {
 		m.abandonOld()

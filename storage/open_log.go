@@ -37,7 +37,6 @@ func (l logOpener) open(
 	o.Observer = &d.changes
 	o.Space = &d.space
 	o.Journal = d.journal
-	o.Limits = &d.limits
 	o.Aside = asideWriter{d}
 	return commitlog.Open(o)
 }
@@ -50,9 +49,6 @@ func (l logOpener) create(
 ) (*partitionLog, error) {
 	// The checkpoint files may still have the offsets of an earlier partition of this name. They must not be applied to the new one.
 	if err := d.checkpoints.removeStale(tp); err != nil {
-		return nil, err
-	}
-	if err := d.limits.removeStale(tp); err != nil {
 		return nil, err
 	}
 	o.CleanedOffset = noEntry // the log was never compacted

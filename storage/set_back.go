@@ -14,7 +14,7 @@ import (
 //
 // Either way the log gets the doubt replicastatus.Outdated.
 
-// outdated is the evidence about a log that was set back. Its offset limit is as old as its records, and so bounds nothing.
+// outdated is the evidence about a log that was set back.
 var outdated = Evidence{Doubt: replicastatus.Outdated, Limit: replicastatus.NoLimit}
 
 // NoteSetBack puts a log in doubt because another replica has the committed offsets from the offset from to before the offset to,

@@ -104,7 +104,7 @@ func TestSetBackOutlastsCrashes(t *testing.T) {
 	}
 
 	s = loadedExpecting(t, mem, stored, "/a")
-	s.Doubts.NoteMissing(tp("later", 0))
+	s.Doubts.NoteMissing(tp("later", 0), true)
 	if got, want := s.Doubts.Evidence(tp("later", 0)), (Evidence{Doubt: replicastatus.Missing, Limit: replicastatus.NoLimit}); got != want {
 		t.Errorf("a log that the old copy lacks has %+v, want %+v", got, want)
 	}

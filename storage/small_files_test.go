@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 
@@ -33,7 +32,7 @@ type smallFilesWorld struct {
 }
 
 func smallFiles() []string {
-	return append(CheckpointFiles(), limitsFile, doubtsFileName, metaFile, metaCopyFile, tp(longTopic, 0).String()+"/partition.metadata")
+	return append(CheckpointFiles(), doubtsFileName, metaFile, metaCopyFile, tp(longTopic, 0).String()+"/partition.metadata")
 }
 
 func newSmallFilesWorld(t *testing.T, kill bool) *smallFilesWorld {
@@ -63,7 +62,6 @@ func (w *smallFilesWorld) write(s *Store, id protocol.TopicID, batches int, star
 		log, err := s.Create(tp(longTopic, i), id, smallTopic(), true)
 		must(w.T, err)
 		fill(w.T, log, batches)
-		must(w.T, log.Limit().Cover(log.EndOffset()))
 		log.AdvanceHighWatermark(log.EndOffset())
 		must(w.T, log.Retention.AdvanceStartOffset(start))
 		log.Compactor.ResetCleanedOffset(start)
@@ -135,9 +133,6 @@ func TestDamageOfAnySmallFileIsHarmless(t *testing.T) {
 	const sector = 512
 	for _, kill := range []bool{false, true} {
 		for _, file := range smallFiles() {
-			if file == limitsFile && !kill {
-				continue // a clean stop removes it
-			}
 			t.Run(fmt.Sprintf("kill=%v/%s", kill, strings.TrimPrefix(file, longTopic)), func(t *testing.T) {
 				w := newSmallFilesWorld(t, kill)
 				intact := get(t, w.disk, "/a/"+file)
@@ -147,8 +142,8 @@ func TestDamageOfAnySmallFileIsHarmless(t *testing.T) {
 				for _, older := range w.versions[file] {
 					w.check(file, older)
 				}
-				// A crash can leave the same in the last write to the file of the limits, and base64 has bits that mean nothing.
-				mayPass := file == limitsFile || strings.HasSuffix(file, "partition.metadata")
+				// Base64 has bits that mean nothing.
+				mayPass := strings.HasSuffix(file, "partition.metadata")
 				var forms []string
 				for at := 0; at < len(intact); at += sector {
 					end := min(at+sector, len(intact))
@@ -198,26 +193,6 @@ func TestFlipInAnEmptyCheckpointKeepsTheDirectoryOnline(t *testing.T) {
 		stop(t, loaded(t, mem, "/a"))
 		if got := get(t, mem, "/a/"+logStartFile); got != empty {
 			t.Errorf("bit %d: the file has %q afterwards", bit, got)
-		}
-	}
-}
-
-func TestNoFlipChangesAnOffsetLimit(t *testing.T) {
-	first := formatLimits([]checkpointEntry{{tp("t", 0), 100}, {tp("t", 1), 200}})
-	last := formatLimits([]checkpointEntry{{tp("t", 0), 300}})
-	file := string(slices.Concat([]byte("0\n2\n"), first, last))
-	for bit := range 8 * len(file) {
-		limits, err := parseLimits([]byte(flipped(file, bit)))
-		looksTorn := bit/8 >= len(file)-len(last) && limits[tp("t", 0)] == 100
-		if err == nil && (limits[tp("t", 1)] != 200 || limits[tp("t", 0)] != 300 && !looksTorn) {
-			t.Errorf("bit %d: the limits are %v", bit, limits)
-		}
-	}
-	for cut := len(file) - len(last); cut <= len(file); cut++ {
-		for _, torn := range []string{file[:cut], file[:cut] + strings.Repeat("\x00", len(file)-cut)} {
-			if _, err := parseLimits([]byte(torn)); err != nil {
-				t.Errorf("%q, which a crash can leave: %v", torn, err)
-			}
 		}
 	}
 }

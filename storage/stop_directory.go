@@ -129,7 +129,7 @@ func (d *directory) writeLastCheckpoints() error {
 		if err := d.checkpoints.update(recoveryPoints, logStarts, cleanerOffsets); err != nil {
 			return err
 		}
-		if err := errors.Join(d.removeLimits(), d.journal.Remove()); err != nil { // all logs are synced
+		if err := d.journal.Remove(); err != nil { // all logs are synced
 			return err
 		}
 	}

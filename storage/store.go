@@ -26,13 +26,14 @@ import (
 // which are the first group of fields. A part does not know the Store: Open hands it what it needs,
 // such as the directories and the table of open logs. Start and Stop run the parts' background work.
 //
-// Locks are taken in this order: a log's lock, checkpoints.mu or offsetLimits.mu, logTable.mu.
+// Locks are taken in this order: a log's lock, checkpoints.mu, logTable.mu.
 // Placement.mu also comes before logTable.mu.
 type Store struct {
 	Directories Directories // their state, their identity, and small files of the broker
 	Placement   Placement   // chooses the directory for a new partition
 	Mover       Mover       // moves partitions between directories
 	Monitor     Monitor     // handles directories that fail or hang
+	Bounds      Bounds      // knows roughly how far the logs have come
 	Doubts      Doubts      // knows which logs may have lost records
 	Generations Generations // shows which directories were set back to an older state
 	Damage      Damage      // knows which logs are damaged
@@ -85,12 +86,12 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 	s.Directories = dirs
 	s.opener = logOpener{cfg: &s.cfg, files: files}
 	s.Placement = Placement{dirs: dirs, table: table, preferred: map[protocol.TopicPartition]string{}}
-	s.Doubts = Doubts{dirs: dirs}
+	s.Doubts = Doubts{dirs: dirs, notDurable: map[protocol.TopicPartition]bool{}}
+	s.Bounds.Raised = make(chan struct{}, 1)
 	s.Generations = Generations{dirs: dirs, doubts: &s.Doubts}
 	s.Damage = Damage{dirs: dirs, table: table}
 	s.Scrubber.init(dirs, &s.cfg)
 	for _, d := range dirs {
-		d.limits.doubts = &s.Doubts
 		d.damage = &s.Damage
 	}
 	s.Mover = Mover{dirs: dirs, table: table, opener: s.opener}
@@ -179,7 +180,6 @@ func (s *Store) Start(ctx context.Context) error {
 	for d := range s.Directories.online() {
 		d.running.Go(func() { s.newMaintenance(d).run(background) })
 		d.running.Go(func() { s.newFlusher(d).run(background) })
-		d.running.Go(func() { d.limits.run(background) })
 	}
 	s.Scrubber.start(background)
 	return s.cleaner.Start(ctx)

@@ -24,8 +24,7 @@ type watchedFS struct {
 	fs  vfs.FS
 	dir *directory
 
-	rounds syncRounds  // does the fsyncs of several segments together
-	names  nameChanges // says whether the log directory itself needs an fsync
+	names nameChanges // says whether the log directory itself needs an fsync
 }
 
 var _ vfs.FS = (*watchedFS)(nil)

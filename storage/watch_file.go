@@ -13,8 +13,7 @@ import (
 type watchedFile struct {
 	vfs.File
 	dirFS      *watchedFS
-	hasRecords bool            // true for a segment, false for an index or a checkpoint
-	syncBudget smallSyncBudget // counts the unsynced bytes, to tell whether the next sync is small
+	hasRecords bool // true for a segment, false for an index or a checkpoint
 }
 
 // watchedOSFile is a watchedFile with a real file, which sendfile can use.
@@ -40,7 +39,6 @@ func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
 	}
 	write := f.dirFS.dir.writes.begin()
 	n, err := f.File.WriteAt(p, off)
-	f.syncBudget.spend(int64(n))
 	took := f.dirFS.dir.writes.end(write)
 	f.dirFS.dir.writeTimes.Observe(int64(took))
 	if vfs.IsNoSpace(err) { // write again with space from the reserve, if this file may use it
@@ -59,23 +57,13 @@ func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// Sync syncs the file. A file with only a few new records joins a round (syncRounds). Sync then syncs the names in the log
-// directory, so that the file's partition directory can be found after a power loss.
+// Sync syncs the file, and then the names in the log directory, so that the file's partition directory can be found after a power loss.
 func (f *watchedFile) Sync() error {
 	if err := f.dirFS.dir.err(); err != nil {
 		return err
 	}
 	write := f.dirFS.dir.writes.begin()
-	isSmall := false
-	if f.hasRecords {
-		isSmall = f.syncBudget.beginSync() // also restarts the count of unsynced bytes
-	}
-	var err error
-	if isSmall { // a large sync would delay the other files of the round
-		err = f.dirFS.rounds.sync(f.File)
-	} else {
-		err = f.File.Sync()
-	}
+	err := f.File.Sync()
 	took := f.dirFS.dir.writes.end(write)
 	f.dirFS.dir.syncTimes.Observe(int64(took))
 	if err != nil {
@@ -93,7 +81,6 @@ func (f *watchedFile) CopyRange(off int64, src vfs.File, from, n int64) int64 {
 	}
 	write := f.dirFS.dir.writes.begin()
 	defer f.dirFS.dir.writes.end(write)
-	f.syncBudget.spend(n)
 	return kernel.CopyRange(off, src, from, n)
 }
 

@@ -31,15 +31,13 @@ func (w *watchedFS) withReserveAbove(floor int64, op func() error) error {
 }
 
 // reserveFloor returns how many bytes of the reserve a write to the file must leave, and whether it is allowed to use any.
-//   - A file without records is allowed to use all of it, except for the journal and the offset limits. A sync can replace
-//     those, and needs no space.
+//   - A file without records is allowed to use all of it, except for the journal. A sync can replace that, and needs no space.
 //   - A compaction is allowed to use a part, because it needs space before it can free more.
 //   - Other writes of records get none here. After a failed append, the log itself asks for a part of the reserve, depending on the
 //     priority of the append (diskSpace.Release).
 func (f *watchedFile) reserveFloor() (floor int64, mayUse bool) {
 	if !f.hasRecords {
-		name := filepath.Base(f.Name())
-		return 0, name != journal.FileName && !strings.HasPrefix(name, limitsFile)
+		return 0, filepath.Base(f.Name()) != journal.FileName
 	}
 	if isCompaction := strings.HasSuffix(f.Name(), ".cleaned"); !isCompaction {
 		return 0, false

@@ -33,9 +33,6 @@ func (t *transaction) add(now time.Time, r *request, fx *effects) {
 			to.startMS = now.UnixMilli()
 			t.beganHere = true
 		}
-		if r.durable {
-			to.flags |= durable
-		}
 		t.transitionTo(now, to, r, fx)
 	}
 }

@@ -13,7 +13,7 @@ import (
 // Answer answers an inquiry for the partitions of the transaction log that this broker leads. It leaves out those for which it cannot
 // speak now. It may read their logs. In this file, p is such a partition, and each of its entries is a transactional id.
 func (c *Coordinator) Answer(ctx context.Context, inquiry *Inquiry) *Answer {
-	all := &Answer{}
+	all := &Answer{Synced: inquiry.Sync} // a durable topic has synced all that it has acknowledged
 	partitions := c.ids.Partitions()
 	q := newQuestions(inquiry, time.Now())
 	for _, p := range partitions {

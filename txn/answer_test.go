@@ -98,3 +98,15 @@ func TestAnswerOnOpenTransactions(t *testing.T) {
 		})
 	}
 }
+
+// A coordinator of the previous release completes no commit of a producer with flush.messages=1 until it has this answer.
+func TestAnswerToARequestToSync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, coordinatortest.New(), newBrokers())
+		defer l.stop()
+		partitions := partitionsNamed("__consumer_offsets-3")
+		if got := l.c.Answer(t.Context(), &Inquiry{Sync: partitions}).Synced; !slices.Equal(got, partitions) {
+			t.Errorf("the answer has %v, want %v", got, partitions)
+		}
+	})
+}

@@ -28,8 +28,6 @@ type Config struct {
 	// Connections is the number of connections to each broker for commit and abort markers. As many again are used to verify
 	// that a partition is part of a transaction. The default is 1.
 	Connections int
-	// FlushedTopics tells which topics have flush.messages=1. nil means that none has.
-	FlushedTopics FlushedTopics
 	// RecordLosses stores reports about transactions that may have lost a part. It may block. nil discards them.
 	RecordLosses func(context.Context, []replicastatus.Loss) error
 	Logger       *slog.Logger // nil discards
@@ -46,7 +44,6 @@ type Coordinator struct {
 	settings       Settings
 	connections    int
 	nextProducerID func(ctx context.Context) (int64, error)
-	flushedTopics  FlushedTopics
 	recordLosses   func(context.Context, []replicastatus.Loss) error
 	ids            *coordinator.Runtime[*transaction, action] // has the state machines of the transactional ids
 	markers        *markerSender                              // sends commit and abort markers to the leaders of partitions
@@ -80,7 +77,6 @@ func New(cfg Config, log coordinator.Log, view *cluster.View, sender peer.Sender
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	c := &Coordinator{settings: cfg.Settings, nextProducerID: cfg.NextProducerID, markers: newMarkerSender(cfg, view, sender)}
 	c.connections = max(cfg.Connections, 1)
-	c.flushedTopics = cfg.FlushedTopics
 	c.recordLosses = cfg.RecordLosses
 	c.adds = newAddSender(sender, cfg.RequestTimeout)
 	c.timeouts.logger = cfg.Logger

@@ -22,10 +22,6 @@ func (c *Coordinator) submit(r *request) {
 		r.refuse(err)
 		return
 	}
-	if r.op == opAdd {
-		c.dispatchAdd(r)
-		return
-	}
 	c.dispatch(r)
 }
 
@@ -104,8 +100,6 @@ func (c *Coordinator) do(e *txnEntry, a action) {
 		c.markers.add(e, a.writeMarkers)
 	case a.needsProducerID != nil:
 		c.withNewProducerID(e.Partition, a.needsProducerID)
-	case a.syncOffsets != nil:
-		c.withSyncedOffsets(e.Partition, a.syncOffsets)
 	case a.timedOut != nil:
 		c.timeouts.log(e.Key, a.timedOut)
 	case a.again != nil:

@@ -15,8 +15,6 @@
 // [Verifier] works for the leader of a partition, and talks to the coordinator of an id, which may be on any broker. In version 1
 // it asks whether the partition is in the transaction. In version 2 it asks the coordinator to add the partition.
 //
-// A producer is "durable" once it has written to a topic with flush.messages=1. The internal topics then sync its transactions too.
-//
 // A gap may hide records and markers of transactions:
 //
 //   - The leader of a partition with a gap asks all coordinators what has become of its open transactions. That request is an

@@ -21,9 +21,6 @@ func (t *transaction) end(now time.Time, r *request, fx *effects) {
 		t.waitForTransition(now, r, fx)
 	case r.commit && t.is(mustAbort):
 		respond(fx, r, abortableError(r.version2))
-	case t.mustSyncOffsets(r):
-		// A durable producer's offsets are synced first. Then r is handled again.
-		fx.Do(action{syncOffsets: &offsetsSync{request: r, partitions: t.offsetsPartitions()}})
 	case t.state == Ongoing:
 		to := t.logValue
 		to.state = prepared

@@ -20,9 +20,6 @@ func (t *transaction) endVersion2(now time.Time, r *request, fx *effects) {
 		respond(fx, r, errTxnState)
 	case r.commit && t.is(mustAbort):
 		respond(fx, r, abortableError(r.version2))
-	case t.mustSyncOffsets(r):
-		// A durable producer's offsets are synced first. Then r is handled again.
-		fx.Do(action{syncOffsets: &offsetsSync{request: r, partitions: t.offsetsPartitions()}})
 	case t.epochsAreUsedUp() && r.fetchedProducerID == NoProducerID: // fetch an id in the background, and then handle r again
 		fx.Do(action{needsProducerID: r})
 	default:

@@ -28,8 +28,6 @@ type producerIn struct {
 type evidence struct {
 	id   string
 	last logValue // the last state of its producer id
-	// lastMayBeOutdated means that a gap which may hide synced records follows that state.
-	lastMayBeOutdated bool
 	// committedVersion2 means that the epoch has ended with a commit of version 2.
 	committedVersion2 bool
 	// hasWholeEpoch means that the log has all records since the producer got the epoch. Compaction removes an id's older records
@@ -66,10 +64,9 @@ func (h *history) Add(r coordinator.Record) error {
 	return nil
 }
 
-func (h *history) AddGap(b record.Batch) {
+func (h *history) AddGap(record.Batch) {
 	for _, e := range h.evidence {
 		e.hasWholeEpoch = false
-		e.lastMayBeOutdated = e.lastMayBeOutdated || b.MayHideSynced()
 	}
 }
 
@@ -82,8 +79,7 @@ func (h *history) addSuspects(id string, v *logValue) {
 		return
 	}
 	for _, tp := range v.partitions {
-		gap, hasGap := h.gaps[tp]
-		if !hasGap || v.isSyncedIn(gap) {
+		if _, hasGap := h.gaps[tp]; !hasGap {
 			continue
 		}
 		s := Suspect{TP: tp, ID: id, ProducerID: v.producerID, Doomed: !v.commit(), Epoch: v.epoch, Version2: v.version2, TimeMS: v.updateMS}
@@ -95,15 +91,9 @@ func (h *history) addSuspects(id string, v *logValue) {
 	}
 }
 
-// isSyncedIn reports whether a gap cannot hide anything that the producer has committed in this state.
-func (v *logValue) isSyncedIn(gap PartitionGap) bool {
-	return v.is(durable) && gap.TP.Topic == protocol.ConsumerOffsetsTopic && !gap.MayHideSynced
-}
-
 // add takes v, the next state of the open transaction's producer id in the log.
 func (e *evidence) add(open OpenTransaction, v *logValue) {
 	e.last = *v
-	e.lastMayBeOutdated = false
 	isSameEpoch := v.epoch == open.Epoch
 	isNextEpoch := v.epoch-1 == open.Epoch
 	switch v.state {
@@ -120,17 +110,14 @@ func (e *evidence) add(open OpenTransaction, v *logValue) {
 }
 
 // verdict decides on an open transaction that lies before a gap.
-func (e *evidence) verdict(open OpenTransaction, gap PartitionGap) Verdict {
+func (e *evidence) verdict(open OpenTransaction) Verdict {
 	v := Verdict{OpenTransaction: open, ID: e.id, Outcome: Abort, MarkerEpoch: open.Epoch}
-	v.Whole = e.last.isSyncedIn(gap) && !e.lastMayBeOutdated
 	isInLast := e.last.epoch == open.Epoch && e.last.contains(open.TP)
 	switch {
 	case e.committedVersion2 && !e.aborted:
 		v.Outcome = Commit
 		v.MarkerEpoch = open.Epoch + 1
 	// In version 1, many transactions share an epoch. The open one may be any of them.
-	case v.Whole && isInLast && e.last.commit() && !e.last.version2: // all earlier markers were synced before this decision
-		v.Outcome = Commit
 	case e.hasWholeEpoch && e.committed && !e.aborted && !(isInLast && e.last.state == Ongoing): // all of them have committed
 		v.Outcome = Commit
 	}
@@ -139,7 +126,7 @@ func (e *evidence) verdict(open OpenTransaction, gap PartitionGap) Verdict {
 
 func (h *history) answer() (a Answer) {
 	for open, e := range h.evidence {
-		a.Verdicts = append(a.Verdicts, e.verdict(open, h.gaps[open.TP]))
+		a.Verdicts = append(a.Verdicts, e.verdict(open))
 	}
 	for _, s := range h.commits {
 		a.Suspects = append(a.Suspects, s)

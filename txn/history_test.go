@@ -18,7 +18,7 @@ type pastTransaction struct {
 }
 
 // randomPast returns the records of one transactional id, and its transactions in tp. The last one may be undecided.
-func randomPast(rnd *rand.Rand, tp protocol.TopicPartition, f flags) (log []logValue, past []pastTransaction) {
+func randomPast(rnd *rand.Rand, tp protocol.TopicPartition) (log []logValue, past []pastTransaction) {
 	version2 := rnd.IntN(2) == 0
 	v := logValue{producerID: 7}
 	write := func(state State) {
@@ -28,7 +28,6 @@ func randomPast(rnd *rand.Rand, tp protocol.TopicPartition, f flags) (log []logV
 	write(Empty)
 	for left := 1 + rnd.IntN(5); left > 0; left-- {
 		v.setVersion2(version2)
-		v.flags = f
 		v.partitions = partitionsNamed("other-0")
 		if rnd.IntN(4) > 0 {
 			v.partitions = sorted(append(v.partitions, tp))
@@ -63,8 +62,8 @@ func randomPast(rnd *rand.Rand, tp protocol.TopicPartition, f flags) (log []logV
 }
 
 // verdictOn returns the verdict on a transaction. logGap, if not nil, follows the records.
-func verdictOn(t *testing.T, open OpenTransaction, gap PartitionGap, log []logValue, logGap record.Batch) Verdict {
-	h := newHistory(newQuestions(&Inquiry{Gaps: []PartitionGap{gap}, Open: []OpenTransaction{open}}, time.Time{}))
+func verdictOn(t *testing.T, open OpenTransaction, log []logValue, logGap record.Batch) Verdict {
+	h := newHistory(newQuestions(&Inquiry{Gaps: []PartitionGap{{TP: open.TP}}, Open: []OpenTransaction{open}}, time.Time{}))
 	for i := range log {
 		if err := h.Add(coordinator.Record{Key: appendKey(nil, "id"), Value: appendValue(nil, &log[i])}); err != nil {
 			t.Fatal(err)
@@ -84,47 +83,30 @@ func TestVerdictsOnRandomHistories(t *testing.T) {
 	proven := 0
 	for seed := range uint64(20_000) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
-		tp := protocol.TopicPartition{Topic: []string{"t", protocol.ConsumerOffsetsTopic}[rnd.IntN(2)]}
-		f := []flags{0, durable}[rnd.IntN(2)]
-		whole, past := randomPast(rnd, tp, f)
+		whole, past := randomPast(rnd, protocol.TopicPartition{Topic: "t"})
 		if len(past) == 0 {
 			continue
 		}
-		gap := PartitionGap{TP: tp, MayHideSynced: rnd.IntN(2) == 0}
-		keepsSynced := f == durable && tp.Topic == protocol.ConsumerOffsetsTopic && !gap.MayHideSynced
-		first := 0 // the partition has the markers of all earlier transactions
-		for i, p := range past {
-			if keepsSynced && p.commit {
-				first = i
-			}
-		}
-		victim := past[first+rnd.IntN(len(past)-first)]
+		victim := past[rnd.IntN(len(past))]
 
 		log := whole
 		var logGap record.Batch
-		switch rnd.IntN(3) {
-		case 0:
-			logGap = record.Gap(record.GuessedGapOffsets)
+		if rnd.IntN(2) == 0 {
+			logGap = record.Gap(100_000)
 			log = log[:rnd.IntN(len(log)+1)]
-		case 1:
-			logGap = record.Gap(10_000)
-			if f != durable {
-				log = log[:1+rnd.IntN(len(log))]
-			}
 		}
 		if len(log) > 0 && rnd.IntN(2) == 0 {
 			log = log[rnd.IntN(len(log)):] // compaction
 		}
 
-		v := verdictOn(t, victim.open, gap, log, logGap)
+		v := verdictOn(t, victim.open, log, logGap)
 		if v.Outcome == Commit && !victim.commit {
 			t.Fatalf("seed %d: %+v is committed after %+v", seed, victim, log)
 		}
 		isIntact := len(log) == len(whole) && logGap == nil
 		last := whole[len(whole)-1]
 		onlyCommits := last.state != Ongoing && !slices.ContainsFunc(whole, func(v logValue) bool { return v.state == PrepareAbort })
-		awaitsMarker := keepsSynced && last.commit() && last.contains(tp) && (logGap == nil || !logGap.MayHideSynced())
-		isProvable := isIntact && (whole[1].version2 || onlyCommits) || awaitsMarker
+		isProvable := isIntact && (whole[1].version2 || onlyCommits)
 		if victim.commit && isProvable {
 			proven++
 			if v.Outcome != Commit {

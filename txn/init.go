@@ -69,7 +69,7 @@ func (t *transaction) needsNewProducerID(r *request) bool {
 	// After a gap in the transaction log, the partitions may know later epochs of this producer id, and transactions that must never be
 	// committed.
 	isPresentProducer := r.producerID == t.producerID && (r.epoch >= t.epoch || isRepeat)
-	if t.is(outdated|precedesGap) && (isNewProducer || isPresentProducer) {
+	if t.is(outdated) && (isNewProducer || isPresentProducer) {
 		return true
 	}
 	// A mirror may have copied batches of the source's producers, whose ids are below r.minProducerID. If t.producerID is that low,

@@ -23,7 +23,7 @@ import (
 type Inquiry struct {
 	Gaps []PartitionGap    `json:"gaps,omitempty"`
 	Open []OpenTransaction `json:"open,omitempty"`
-	// Sync asks a leader to sync partitions of __consumer_offsets; see durable.go. It comes without the other fields.
+	// Sync comes only from the previous release, which repeats it until Answer.Synced has these partitions of __consumer_offsets.
 	Sync []protocol.TopicPartition `json:"sync,omitempty"`
 }
 
@@ -31,8 +31,9 @@ type Inquiry struct {
 type PartitionGap struct {
 	TP protocol.TopicPartition `json:"tp"`
 	// ClosedMS is for how long the partition has refused transactions. One that has begun since then has lost nothing there.
-	ClosedMS      int64 `json:"closedMs"`
-	MayHideSynced bool  `json:"mayHideSynced,omitempty"` // even synced records may be lost
+	ClosedMS int64 `json:"closedMs"`
+	// MayHideSynced is always true. It keeps the previous release from relying on the syncs that it has asked for.
+	MayHideSynced bool `json:"mayHideSynced"`
 }
 
 // OpenTransaction is a transaction that has no marker in a partition.
@@ -61,8 +62,6 @@ type Verdict struct {
 	Outcome Outcome `json:"outcome"`
 	// MarkerEpoch is the producer epoch of the marker that the leader writes.
 	MarkerEpoch int16 `json:"markerEpoch"`
-	// Whole means that the gap certainly hides no committed record of the transaction.
-	Whole bool `json:"whole,omitempty"`
 }
 
 // Outcome is the content of a Verdict.

@@ -13,14 +13,12 @@ type loader struct {
 	limits *Limits
 	ids    map[string]logValue
 
-	newestMS int64 // the latest time of a state so far
-	// unwritten has the ids whose state must be written again because of a gap. The value is that gap if it has made the id outdated,
-	// and otherwise nil.
-	unwritten map[string]*record.OffsetGap
+	// unwritten has the ids whose state must be written again, with the gap that has made them outdated.
+	unwritten map[string]record.OffsetGap
 }
 
 func newLoader(limits *Limits) *loader {
-	return &loader{limits: limits, ids: map[string]logValue{}, unwritten: map[string]*record.OffsetGap{}}
+	return &loader{limits: limits, ids: map[string]logValue{}, unwritten: map[string]record.OffsetGap{}}
 }
 
 func (l *loader) Add(r coordinator.Record) error {
@@ -43,7 +41,6 @@ func (l *loader) Add(r coordinator.Record) error {
 		v.setVersion2(true)
 	}
 	l.ids[string(id)] = v
-	l.newestMS = max(l.newestMS, v.updateMS)
 	return nil
 }
 

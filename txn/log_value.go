@@ -33,14 +33,10 @@ type logValue struct {
 type flags uint8
 
 const (
-	// durable means that the producer has written to a topic with flush.messages=1. See durable.go.
-	durable flags = 1 << iota
 	// mustAbort means that a partition of the open transaction has a gap, which may hide some of the transaction's records.
-	mustAbort
+	mustAbort flags = 2
 	// outdated means that the transaction log may have lost later states of this producer id. See outdated.go.
-	outdated
-	// precedesGap means that the producer id is older than a gap of the transaction log, but that the gap has not made it outdated.
-	precedesGap
+	outdated flags = 4
 )
 
 func (v *logValue) is(f flags) bool { return v.flags&f != 0 }

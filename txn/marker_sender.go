@@ -33,9 +33,8 @@ type markerSender struct {
 	refusals        loglimit.Limit // limits the log lines about markers that could not be written
 
 	tasks   async.Group
-	batcher peer.Batcher[marker]   // has the queue of each broker, and sends its markers in batches
-	syncs   peer.Batcher[syncWait] // has the requests to sync partitions of __consumer_offsets; see durable.go
-	pending sync.Map               // its keys are the *pendingCompleteTxn that are not done
+	batcher peer.Batcher[marker] // has the queue of each broker, and sends its markers in batches
+	pending sync.Map             // its keys are the *pendingCompleteTxn that are not done
 
 	mu       sync.Mutex
 	retries  []marker
@@ -66,7 +65,6 @@ func newMarkerSender(cfg Config, view *cluster.View, sender peer.Sender) *marker
 		Take:        takeMarkers,
 		Send:        m.send,
 	}
-	m.syncs = peer.Batcher[syncWait]{Tasks: &m.tasks, Purpose: peer.ForTransactionSyncs, Send: m.sendSyncs}
 	return m
 }
 
@@ -122,11 +120,6 @@ func (m *markerSender) partitionDone(t *pendingCompleteTxn) {
 	}
 	removed := m.forget(t) // false if m.drop has already removed t
 	if !removed {
-		return
-	}
-	// A durable producer's commit is complete only when its markers in __consumer_offsets are synced.
-	if offsets := t.offsetsPartitions(); t.is(durable) && t.commit() && len(offsets) > 0 {
-		m.completeWhenSynced(t.entry, offsets)
 		return
 	}
 	markersWritten(t.entry)

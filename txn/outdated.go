@@ -16,30 +16,12 @@ import (
 // later transactions. So that producer id is given up. It can begin and commit no transaction, and its producer gets a new id.
 // The partitions abort the transactions that the log has lost (see inquiry.go).
 
-// syncAfterIdle bounds which ids a power failure can make outdated: the first record of an id after such a pause is synced. So an id
-// has lost nothing if it had been idle for longer before the gap.
-const syncAfterIdle = time.Minute
-
-// AddGap judges the ids that were loaded before a gap. An id becomes outdated, unless its next record would have been synced and the
-// gap hides only unsynced records. The spared ids get the flag precedesGap. l.unwritten collects the states to write again.
+// AddGap makes the ids outdated that were loaded before a gap. l.unwritten collects the states to write again.
 func (l *loader) AddGap(b record.Batch) {
-	gap := &record.OffsetGap{From: b.BaseOffset(), To: b.NextOffset()}
-	idleBeforeMS := l.newestMS - 2*syncAfterIdle.Milliseconds() // twice, because the clocks of two coordinators can differ
 	for id, v := range l.ids {
-		if v.is(outdated) {
-			continue
-		}
-		syncsNextRecord := v.is(durable) || v.state == Empty
-		wasIdle := v.updateMS < idleBeforeMS
-		if b.MayHideSynced() || !syncsNextRecord && !wasIdle {
+		if !v.is(outdated) {
 			l.ids[id] = v.giveUp()
-			l.unwritten[id] = gap
-			continue
-		}
-		v.flags |= precedesGap
-		l.ids[id] = v
-		if !syncsNextRecord { // only the records of other ids show that it was idle, and compaction will remove those
-			l.unwritten[id] = nil
+			l.unwritten[id] = record.OffsetGap{From: b.BaseOffset(), To: b.NextOffset()}
 		}
 	}
 }
@@ -62,9 +44,6 @@ func (c *Coordinator) reportOutdated(ctx context.Context, number int32, loaded c
 	l := loaded.(*loader)
 	var losses []replicastatus.Loss
 	for id, gap := range l.unwritten {
-		if gap == nil {
-			continue
-		}
 		losses = append(losses, replicastatus.Loss{
 			Kind: replicastatus.LostTransactionPart, TransactionalID: id, ProducerID: l.ids[id].producerID,
 			Topic: protocol.TransactionStateTopic, Partition: number, From: gap.From, To: gap.To, Committed: gap.From,
@@ -77,13 +56,9 @@ func (c *Coordinator) reportOutdated(ctx context.Context, number int32, loaded c
 	return c.recordLosses(ctx, losses)
 }
 
-// isOutdatedFor reports whether a request comes from the present producer of an outdated id. If a disk has lost synced records, AddGap
-// may have spared the id wrongly. The producer then has a higher epoch than the log knows.
+// isOutdatedFor reports whether a request comes from the present producer of an outdated id.
 func (t *transaction) isOutdatedFor(producerID int64, epoch int16) bool {
-	if producerID != t.producerID {
-		return false
-	}
-	return t.is(outdated) && epoch >= t.epoch || t.is(precedesGap) && epoch > t.epoch && t.state != Ongoing
+	return t.is(outdated) && producerID == t.producerID && epoch >= t.epoch
 }
 
 // handleOutdated handles a request of such a producer, other than InitProducerId.

@@ -12,11 +12,10 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
-// Only the records of the busy id show that the other one was idle before the gap, and compaction removes them.
-func TestIdleIDStaysSparedAfterCompaction(t *testing.T) {
+func TestGapMakesEachEarlierIDOutdatedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		state := func(id string, producerID int64, age time.Duration) record.Batch {
-			v := logValue{producerID: producerID, state: CompleteCommit, timeoutMS: 60000, updateMS: time.Now().Add(-age).UnixMilli()}
+		state := func(id string, producerID int64) record.Batch {
+			v := logValue{producerID: producerID, state: CompleteCommit, timeoutMS: 60000, updateMS: time.Now().UnixMilli()}
 			b := record.NewBuilder()
 			b.Append(v.updateMS, appendKey(nil, id), appendValue(nil, &v))
 			batch, err := b.Build()
@@ -43,17 +42,16 @@ func TestIdleIDStaysSparedAfterCompaction(t *testing.T) {
 			synctest.Wait()
 			return l
 		}
-		idle := idIn(1)
-		first := load([]record.Batch{state(idle, 1, time.Hour), state("busy", 2, 0), record.Gap(10_000)})
+		earlier := idIn(1)
+		first := load([]record.Batch{state(earlier, 1), record.Gap(100_000), state("later", 2)})
 		first.stop()
-		second := load(slices.Delete(first.log.Batches(1), 1, 2))
+		second := load(first.log.Batches(1))
 		defer second.stop()
-		if !slices.Equal(reported, []string{"busy"}) {
+		if !slices.Equal(reported, []string{earlier}) {
 			t.Errorf("the two loads have reported %q", reported)
 		}
-		// A disk that loses synced records can hide later epochs even of an idle id.
-		if p := <-second.init(fromNothing(idle)); p.Err != nil || p.ProducerID == 1 {
-			t.Errorf("the next producer of the idle id got %+v, want a new producer id", p)
+		if p := <-second.init(fromNothing(earlier)); p.Err != nil || p.ProducerID == 1 {
+			t.Errorf("the next producer of the earlier id got %+v, want a new producer id", p)
 		}
 	})
 }

@@ -114,7 +114,7 @@ func parseTags(reader *wire.Reader, v *logValue) {
 		case tagTransactionVersion:
 			transactionVersion = r.Int16()
 		case tagFlags:
-			v.flags = flags(r.Int8())
+			v.flags = flags(r.Int8()) & (mustAbort | outdated) // earlier formats have two more
 		}
 		return !r.Failed()
 	})

@@ -44,8 +44,6 @@ type request struct {
 	commit            bool                      // only for opEnd
 	version2          bool                      // for opAdd and opEnd: the transaction follows version 2 (KIP-890)
 	batched           bool                      // it waits at most maxBatchedWait
-	durable           bool                      // only for opAdd: the topic of a partition has flush.messages=1
-	offsetsSynced     bool                      // only for opEnd: the offsets that the transaction commits are synced
 	beganBeforeMS     int64                     // only for opDoom: a transaction that began later has lost nothing
 	respond           func(InitResult)          // all kinds of request use this result type, although some need only its Err
 

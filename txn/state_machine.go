@@ -20,8 +20,6 @@ type action struct {
 	needsProducerID *request
 	// again is a request that has reached a state machine that is no longer in use (Dead). Its id has to be looked up again.
 	again *request
-	// syncOffsets is a commit that has to be handled again when the offsets of its transaction are synced.
-	syncOffsets *offsetsSync
 	// timedOut is a transaction that is being aborted because of its timeout.
 	timedOut *timedOutTransaction
 }

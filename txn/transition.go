@@ -11,7 +11,6 @@ type transition struct {
 	id        string
 	to        logValue
 	tombstone bool  // remove the id
-	synced    bool  // the record must survive a power failure
 	timeMS    int64 // the record's timestamp, in ms since 1970
 	// The producer sends this id and epoch if it repeats its request. They are not written. They keep their values from one state to
 	// the next, unless the caller of transitionTo sets them.
@@ -39,11 +38,7 @@ func (t *transaction) transitionTo(now time.Time, to logValue, r *request, fx *e
 	if to.state != Ongoing {
 		to.flags &^= mustAbort // only an open transaction can be doomed
 	}
-	if to.producerID != t.producerID {
-		to.flags &^= precedesGap // the flag says that the old producer id is older than a gap
-	}
 	t.pendingTransition = &transition{
-		synced:             t.mustSync(&to),
 		id:                 t.id,
 		to:                 to,
 		previousProducerID: t.previousProducerID,
@@ -134,9 +129,7 @@ func (tr *transition) Size() int {
 	return overhead + len(tr.id) + logValueSize(&tr.to)
 }
 
-func (tr *transition) Kind() coordinator.Kind {
-	return coordinator.Kind{Synced: tr.synced && !tr.tombstone}
-}
+func (tr *transition) Kind() coordinator.Kind { return coordinator.Kind{} }
 
 func (tr *transition) AppendTo(b *coordinator.BatchBuilder) {
 	b.Key = appendKey(b.Key[:0], tr.id)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
@@ -14,27 +15,41 @@ const GenerationsPath = "/gracchus_generations"
 
 func generationsPath(broker int32) string { return fmt.Sprint(GenerationsPath, "/", broker) }
 
-// Generations returns the generations of a broker's log directories, by their ids. A missing or unreadable znode has none.
-func (s *Brokers) Generations(ctx context.Context, broker int32) (map[string]int64, error) {
+// Generations is what ZooKeeper remembers about the disks of a broker.
+type Generations struct {
+	Directories map[string]int64            // the generations by the ids of the log directories
+	Bounds      *replicastatus.OffsetBounds // nil if they are unknown
+}
+
+// Generations reads them. A missing or unreadable znode gives the zero value.
+func (s *Brokers) Generations(ctx context.Context, broker int32) (Generations, error) {
 	path := generationsPath(broker)
 	r, err := s.doOne(ctx, session.Get(path, nil))
 	if err != nil && !errors.Is(err, session.ErrNoNode) {
-		return nil, fmt.Errorf("read %s: %w", path, err)
+		return Generations{}, fmt.Errorf("read %s: %w", path, err)
 	}
 	if generations, err := decode(path, r.Data, readGenerations); err == nil {
 		return generations, nil
 	}
-	return map[string]int64{}, nil
+	return Generations{}, nil
 }
 
-func readGenerations(r reader) map[string]int64 {
+func readGenerations(r reader) Generations {
 	r.version(1, 1)
-	return field[map[string]int64](r, "directories")
+	g := Generations{Directories: field[map[string]int64](r, "directories")}
+	if bounds := fieldOr[[]byte](r, "offset_bounds", nil); len(bounds) == len(g.Bounds) {
+		g.Bounds = (*replicastatus.OffsetBounds)(bounds)
+	}
+	return g
 }
 
 // SetGenerations replaces them.
-func (s *Brokers) SetGenerations(ctx context.Context, broker int32, generations map[string]int64) error {
-	data, err := encodeJSON(map[string]any{"version": 1, "directories": generations})
+func (s *Brokers) SetGenerations(ctx context.Context, broker int32, g Generations) error {
+	members := map[string]any{"version": 1, "directories": g.Directories}
+	if g.Bounds != nil {
+		members["offset_bounds"] = g.Bounds[:]
+	}
+	data, err := encodeJSON(members)
 	if err != nil {
 		return err
 	}

@@ -41,8 +41,7 @@ type PartitionState struct {
 
 // Recovery is what the controller knew about the other replicas at an unclean election.
 type Recovery struct {
-	// Limit bounds the committed offsets: they are below it, or below the end or the offset limit of the leader's own log. A log stores
-	// its offset limit ahead of its end, to bound what a power failure can lose.
+	// Limit bounds the committed offsets: they are below it, or below the end or the limit of the leader's own log.
 	Limit int64 `json:"limit"`
 	// Committed is the highest high watermark that a replica knew.
 	Committed int64 `json:"committed"`

@@ -33,7 +33,7 @@ func (e *examination) checkGroupOffsets(ctx context.Context) (o outcome) {
 
 // addPositions adds the problems of groups whose offset (position) is beyond the end of a log. In a mirror's copy, that is no problem.
 func (e *examination) addPositions(ctx context.Context, o *outcome, beyond []diagnose.Position) {
-	beyond, err := admin.WithoutCopies(ctx, e.topicQuery(), beyond)
+	beyond, err := admin.WithoutCopies(ctx, e.topicQuery(), admin.WithoutLastGaps(ctx, e.Client, beyond))
 	o.skip("offsets beyond the end of topics that may be copies of a mirror", err)
 	o.add(diagnose.PositionsBeyondEnd(beyond))
 }

@@ -32,7 +32,7 @@ func (h *txnHandlers) addPartitionsToTxn(
 		}
 		// Gracchus brokers also use this request to ask each other about transactions. Such an inquiry is in a tagged field.
 		if inquiry, found := txn.ReadInquiry(req); found {
-			txn.WriteAnswer(resp, h.coordinators.Answer(ctx, inquiry))
+			txn.WriteAnswer(resp, h.coordinators.Transactions.Answer(ctx, inquiry))
 			return nil
 		}
 		var err error

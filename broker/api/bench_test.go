@@ -201,7 +201,6 @@ func TestRoundTripAllocations(t *testing.T) {
 		if n := bytesPerRun(300, run); n > 16<<10 {
 			t.Errorf("produce of %s allocates %d bytes, want at most %d", size.name, n, 16<<10)
 		}
-		// This comes second, because the offset limit of a new log is renewed often, and those writes allocate.
 		if n := testing.AllocsPerRun(200, run); n > 3 {
 			t.Errorf("produce of %s: %.0f allocations, want at most 3", size.name, n)
 		}

@@ -143,7 +143,7 @@ func TestMostCompleteReplicaLeads(t *testing.T) {
 				}
 				waitIdle()
 				// These disks have lost synced records, so nothing bounds the loss, and the gap is a guess.
-				end := int64(1_000_000_010)
+				end := int64(100_010)
 				if c.left[c.leader-1] == 10 {
 					end = 10
 				}

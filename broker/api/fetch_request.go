@@ -26,6 +26,7 @@ type fetchRequest struct {
 	minBytes       int32
 	maxBytes       int32
 	readCommitted  bool
+	wantsLastGap   bool // the request has protocol.LastGapTag
 	sessionID      int32
 	sessionEpoch   int32
 	rack           []byte
@@ -156,6 +157,8 @@ func (f *fetchRequest) readTag(tag int, b []byte) bool {
 	switch {
 	case tag == clusterIDTag: // only KRaft uses it, so it is checked and dropped
 		r.NullableString()
+	case tag == protocol.LastGapTag:
+		f.wantsLastGap = true
 	case tag == replicaStateTag && f.version < 15: // Kafka refuses it in these versions too
 		return false
 	case tag == replicaStateTag:

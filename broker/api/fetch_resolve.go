@@ -30,6 +30,7 @@ func (h *fetchRecords) newRequest(r *server.Request, parsed *fetchRequest, buffe
 		Reader: fetch.Reader{
 			ReplicaID: parsed.replicaID, BrokerEpoch: parsed.replicaEpoch, ReadCommitted: parsed.readCommitted,
 			FollowerAllowed: parsed.version >= 11, WithoutGaps: parsed.stumblesOverGaps(), ClientID: r.Header.ClientID,
+			HidesLastGap: parsed.replicaID == replica.Consumer && !parsed.wantsLastGap && !r.IsBrokerRead(),
 		},
 		Subject: r.Subject(),
 	}
@@ -95,8 +96,7 @@ func optionalEpoch(epoch int32) int32 {
 	return max(epoch, replica.NoEpoch)
 }
 
-// stumblesOverGaps reports whether the client must not get the empty batches that fill a gap in the log. All other clients get them,
-// because a client without them does not reach the end of the log until a record follows the gap. The exceptions are:
+// stumblesOverGaps reports whether the client must not get the empty batches that fill a gap in the log. These clients are:
 //
 //   - The old message formats have no empty batch. librdkafka takes the padding that replaces it for a message that is too large.
 //   - kafka-go 0.4 goes back to offset 1 if a response has only an empty batch. It uses version 10 without a session.

@@ -58,7 +58,7 @@ func (h *replicaHandlers) listOffsets(
 			case times[tp] > maxTimes:
 				err = kerr.InvalidRequest
 			default:
-				err = h.listOffset(r.Header.Version, req, tp, &t.Partitions[i], p, &searches)
+				err = h.listOffset(r, req, tp, &t.Partitions[i], p, &searches)
 			}
 			p.ErrorCode = h.listOffsetsCode(r.Header.Version, err)
 		}
@@ -73,9 +73,10 @@ func (h *replicaHandlers) listOffsets(
 // listOffset handles one partition. If the search must wait for a download from tiered storage, it adds the partition to
 // searches, and returns a retriable error for the time being. After an error, out has no offset.
 func (h *replicaHandlers) listOffset(
-	version int16, req *kmsg.ListOffsetsRequest, tp protocol.TopicPartition,
+	r *server.Request, req *kmsg.ListOffsetsRequest, tp protocol.TopicPartition,
 	q *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition, searches *[]remoteSearch,
 ) error {
+	version := r.Header.Version
 	if !supportsTimestamp(version, q.Timestamp) {
 		return kerr.UnsupportedVersion
 	}
@@ -88,6 +89,7 @@ func (h *replicaHandlers) listOffset(
 		CurrentLeaderEpoch: replica.NoEpoch,
 		Client:             req.ReplicaID == consumerID,
 		ReadCommitted:      version >= 2 && req.IsolationLevel == 1,
+		HidesLastGap:       !protocol.WantsLastGap(&req.UnknownTags) && !r.IsBrokerRead(),
 		FollowerAllowed:    req.ReplicaID == debuggingConsumer,
 	}
 	if version == 0 { // this version asks for a list of offsets before the timestamp

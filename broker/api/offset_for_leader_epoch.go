@@ -71,7 +71,7 @@ type epochCall struct {
 	sender           *server.Request
 	replicaID        int32
 	hasClusterAction bool
-	limitsErr        error           // why the offset limits in the request could not be stored; see logend.RaiseLimits
+	limitsErr        error           // why the limits in the request could not be stored; see logend.RaiseLimits
 	roles            roleWait        // waits until this broker learns of a new leader epoch; all partitions share its time limit
 	leadership       leadershipCheck // asks the in-sync replicas whether this broker still leads a partition
 

@@ -109,7 +109,7 @@ func (p *produceCall) setAppendOptions(r *server.Request) {
 		Acks:           p.req.acks,
 		Wakeups:        &p.wakeups,
 		Hold:           &p.hold, // lets all partitions of the request share one sync of the journal
-		DefersCover:    true,    // produceToPartition makes the response wait instead
+		DefersDiskWait: true,    // produceToPartition makes the response wait instead
 	}
 	// Another broker may exceed max.message.bytes, for example with a dead letter. It asks for that with a special transactional id.
 	fromOtherBroker := p.appendOptions.Writer == replica.OtherBroker

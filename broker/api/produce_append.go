@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 
@@ -9,7 +8,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
@@ -92,8 +90,8 @@ func (p *produceCall) produceToPartition(ctx context.Context, topic *cluster.Top
 	case p.needsFollowers(part, &result):
 		// The high watermark would not do, because it stands still while the ISR is smaller than min.insync.replicas.
 		p.await(part, (*replica.Committer).NotifyReplicated, &result, codeAt)
-	case result.NeedsCover: // as a rule, the batch is not on the disk yet
-		p.await(part, (*replica.Committer).NotifyCovered, &result, codeAt)
+	case result.WaitsForDisk: // as a rule, the batch is not on the disk yet
+		p.await(part, (*replica.Committer).NotifyOnDisk, &result, codeAt)
 	}
 }
 
@@ -117,11 +115,6 @@ func (p *produceCall) appendTo(
 	// batch.
 	p.appendOptions.RetryExpected = p.retries.awaitsEarlierBatch(p.batch())
 	result, err := part.Append(p.req.records, p.appendOptions)
-	if err == nil && bytes.HasPrefix(p.req.transactionalID, []byte(sharestatus.ResendPrefix)) {
-		// This transaction sends dead letters back to their queue, and marks them as sent. Sync the records now: if a power failure
-		// took them but left that mark, their jobs would vanish.
-		err = part.SyncAsLeader(result.LastOffset + 1)
-	}
 	if err == nil {
 		p.retries.remove(p.batch())
 	}

@@ -71,6 +71,7 @@ type Reader struct {
 	BrokerEpoch     int64 // the follower's, −1 if the request has none
 	ReadCommitted   bool
 	FollowerAllowed bool // the client may read from a follower (KIP-392)
+	HidesLastGap    bool // see replica.ReadRequest
 	WithoutGaps     bool // the client cannot handle the empty batches that fill a gap
 	// Rack and Listener are those of a consumer that should read from a replica in its rack. Rack
 	// is "" for others.

@@ -85,6 +85,7 @@ func (c *collector) readReplica(e *entry) (replica.ReadResult, error) {
 		MaxBytes:           int32(max(bytesLeft, 0)),
 		MinOne:             c.bytes == 0 && !c.req.HardLimits,
 		ReadCommitted:      reader.ReadCommitted,
+		HidesLastGap:       reader.HidesLastGap,
 		WithoutGaps:        reader.WithoutGaps,
 		CurrentLeaderEpoch: e.data.CurrentLeaderEpoch,
 		LastFetchedEpoch:   e.data.LastFetchedEpoch,

@@ -11,12 +11,16 @@ import (
 )
 
 // A leader that may lack committed records must not give their offsets to new records. Consumers that have read the old ones
-// would skip the new ones. So it first appends a gap. This file finds its size.
+// would skip the new ones. So it first appends a gap. This file finds its size. The leader narrows a guess down before it appends the gap.
 
 const (
 	// offsetsPerMissedEpoch is the guess if no replica knows how far the partition had come. It applies to each leader epoch
 	// since the leader's last record, because each of those leaders may have appended such a gap too.
 	offsetsPerMissedEpoch = record.GuessedGapOffsets
+	// minOffsetsPerEpoch is the least to which Gap.Narrow lowers that guess. It allows for a burst in a quiet partition.
+	minOffsetsPerEpoch = 100_000
+	// trafficMargin is by how many times the lost offsets may exceed the estimate.
+	trafficMargin = 4
 	// maxMissedEpochs bounds that guess. Mirrors and restores raise an epoch by far more than elections do.
 	maxMissedEpochs = 20
 	// maxEarlierUnclean bounds how many earlier unclean elections the guess allows for. Each one doubles it.
@@ -34,6 +38,29 @@ type Gap struct {
 	Cause     replicastatus.Cause
 	// IsGuess means that no replica knows how far the partition had come, so To lies far beyond Committed.
 	IsGuess bool
+
+	guesses   int64 // how many times a guess has offsetsPerMissedEpoch
+	handedOut int64 // the least value of To
+}
+
+// UnknownTraffic is for Gap.Narrow.
+const UnknownTraffic = -1
+
+// Narrow lowers a guess. traffic is an estimate of the offsets that the partition has got after From, or UnknownTraffic. bound is the highest
+// of the replicas' replicastatus.OffsetBounds, or replicastatus.NoLimit.
+func (g Gap) Narrow(traffic float64, bound int64) Gap {
+	lost := max(traffic, float64(g.Committed-g.From))
+	// A power failure takes only recent records, so a log of which nothing is left was young.
+	if traffic != UnknownTraffic || lost > 0 || g.Cause == replicastatus.PowerFailure {
+		perEpoch := min(max(trafficMargin*lost, minOffsetsPerEpoch), offsetsPerMissedEpoch)
+		g.To = g.Committed + g.guesses*int64(perEpoch)
+	}
+	// A bound is stored with a delay, so it may lack the gaps of earlier leaders.
+	if isCurrent := bound/2 >= g.Committed; isCurrent && bound < g.To {
+		g.To = min(g.To, bound+g.guesses*minOffsetsPerEpoch)
+	}
+	g.To = max(g.To, g.handedOut)
+	return g
 }
 
 // Exists reports whether the gap has any offset.
@@ -52,14 +79,18 @@ func FindGap(p Partition, leader int32) Gap {
 	}
 	committed := max(end.Offset, p.highestCommitted())
 	limit, isKnown := p.offsetLimit(committed > end.Offset, committed)
+	var guesses int64
 	if !isKnown {
-		limit = committed + p.guessLostOffsets(end.Epoch)
+		guesses = p.countGuesses(end.Epoch)
+		limit = committed + guesses*offsetsPerMissedEpoch
 	}
 	limit = max(limit, handedOut)
 	if limit <= end.Offset {
 		return Gap{}
 	}
-	return Gap{From: end.Offset, To: limit, Committed: committed, Cause: p.causeOfLoss(), IsGuess: !isKnown}
+	return Gap{
+		From: end.Offset, To: limit, Committed: committed, Cause: p.causeOfLoss(), IsGuess: !isKnown, guesses: guesses, handedOut: handedOut,
+	}
 }
 
 // withoutDamagedNumbers forgets the limits and high watermarks that lie implausibly far beyond end.
@@ -79,13 +110,17 @@ func withoutDamagedNumbers(logs map[int32]logend.Log, end int64) map[int32]logen
 	return logs
 }
 
-// guessLostOffsets returns the size of a gap that no limit bounds. lastEpoch is that of the leader's last record.
-func (p *Partition) guessLostOffsets(lastEpoch int32) int64 {
+// countGuesses returns the size of a gap that no limit bounds, in units of offsetsPerMissedEpoch. lastEpoch is that of the leader's last
+// record.
+func (p *Partition) countGuesses(lastEpoch int32) int64 {
+	if len(p.Replicas) == 1 && p.causeOfLoss() == replicastatus.PowerFailure { // it has synced its own gaps, and there are no others
+		return 1
+	}
 	missedEpochs := min(max(p.State.LeaderEpoch-lastEpoch, 1), maxMissedEpochs)
 	// The leaders of earlier unclean elections may have missed more epochs than this one. So add the sum of their greatest guesses.
 	earlier := min(max(p.State.EarlierUnclean, 0), maxEarlierUnclean)
 	ofEarlierLeaders := int64(1<<earlier-1) * maxMissedEpochs
-	return (int64(missedEpochs) + ofEarlierLeaders) * offsetsPerMissedEpoch
+	return int64(missedEpochs) + ofEarlierLeaders
 }
 
 func (p *Partition) highestCommitted() (committed int64) {

@@ -5,7 +5,7 @@
 // The controller calls it for every change of a partition's state. An elected replica that may have lost records calls it before it
 // leads.
 //
-// Package failover defines links and demoted brokers. Package storage defines offset limits, and logs that are in doubt or set back.
+// Package failover defines links and demoted brokers. Package storage defines logs that are in doubt or set back, and their limits.
 // These are the words of elections:
 //
 //   - The ELR (eligible leader replicas, KIP-966) has the replicas outside the ISR that still have all committed records.
@@ -18,7 +18,7 @@
 //     it is also not in doubt, and so is certainly complete. A trusted replica vouches if it has suffered nothing worse than a reboot.
 //   - A replica is available if it is online, and its broker is not shutting down.
 //   - A loss is a range of offsets whose committed records may be gone. The leader covers it with a gap, an empty batch, so that no
-//     new record gets these offsets. A replica's limit is the offset limit of its log.
+//     new record gets these offsets.
 //   - Two logs fork if they have different records from some offset on.
 package election
 

@@ -33,7 +33,7 @@ func RaiseLimits(
 		}
 		resp, err := s.Send(ctx, to, req)
 		if err != nil {
-			return nil, fmt.Errorf("tell broker %d the offset limits of its logs: %w", to.Broker, err)
+			return nil, fmt.Errorf("tell broker %d where the gaps of its logs must end: %w", to.Broker, err)
 		}
 		for _, t := range resp.(*kmsg.OffsetForLeaderEpochResponse).Topics {
 			for _, p := range t.Partitions {

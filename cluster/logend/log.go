@@ -129,7 +129,7 @@ func readLog(p *kmsg.OffsetForLeaderEpochResponseTopicPartition) Log {
 	r := wire.NewReader(loss, true)
 	log.Limit = r.Int64()
 	log.AfterReboot = r.Bool()
-	if r.Failed() && log.Doubt.Proven() { // the broker stores no offset limits
+	if r.Failed() && log.Doubt.Proven() { // the broker does not know the field
 		log.Limit = replicastatus.NoLimit
 	}
 	return log

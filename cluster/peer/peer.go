@@ -70,8 +70,6 @@ const (
 	ForShareClaims
 	// ForTransactionInquiries is for the questions of leaders to transaction coordinators, which may read their logs to answer.
 	ForTransactionInquiries
-	// ForTransactionSyncs is for the requests to sync the offsets that a transaction commits.
-	ForTransactionSyncs
 	// ForRepair is for the fetches with which a damaged replica gets records from another one.
 	ForRepair
 )

@@ -25,16 +25,11 @@ func (b Batch) IsGap() bool {
 	return b.Count() == 0 && !b.HasProducerID() && b.MaxTimestamp() == NoTimestamp
 }
 
-// GuessedGapOffsets is the least size of a gap whose end is a guess, because no replica knew how far the partition had come.
+// GuessedGapOffsets is the size of a gap if nothing shows how far the partition had come.
 const GuessedGapOffsets = 1_000_000_000
 
 // MaxGapOffsets is the greatest size of a gap. Such a gap takes thousands of segments. Only a corrupt value can ask for more.
 const MaxGapOffsets = 1 << 43
-
-// MayHideSynced reports whether a gap may cover records that were synced, as after an unclean election or the loss of a disk. Only a
-// guessed gap can. A smaller one ends at the offset limit of a replica, which is a stored bound on the offsets that the replica has
-// ever had. That replica had all committed records, and still has those that it has synced.
-func (b Batch) MayHideSynced() bool { return b.LastOffsetDelta() >= GuessedGapOffsets-1 }
 
 // Filler builds an empty batch for this many offsets, like those that compaction leaves. It has base offset 0 and no leader epoch.
 func Filler(offsets int32, timestamp int64) Batch {

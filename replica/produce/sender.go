@@ -119,7 +119,7 @@ func (s *Sender) AppendHere(to protocol.TopicPartition, batch []byte, o Options)
 		ProduceVersion: produceVersion,
 		Acks:           replica.AcksAll,
 		Oversize:       o.Oversize,
-		DefersCover:    true,
+		DefersDiskWait: true,
 	})
 	if err != nil {
 		return Appended{err: err}

@@ -135,7 +135,7 @@ func TestQueueRunsExactlyTheNewJobsAfterAPowerFailure(t *testing.T) {
 	}
 }
 
-// The first transactional producer makes the leader settle the gap, which appends a sync point.
+// The first transactional producer makes the leader settle the gap, which appends a settlement.
 func TestFinishedQueueHasNoLagAfterASettledGap(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -146,80 +146,16 @@ func TestFinishedQueueHasNoLagAfterASettledGap(t *testing.T) {
 		stop := c.work(1, r.accept)
 		c.wantRuns(&r, 0, 9)
 		stop()
-		c.sync("jobs", protocol.ShareGroupStateTopic)
+		c.sync("jobs", protocol.ShareGroupStateTopic, protocol.ConsumerOffsetsTopic)
 		c.losePower()
-		endOfGap := c.end("jobs")
 		c.awaitLag(0)
 
+		log, _ := c.Nodes[0].Broker().Parts().Store.Log(protocol.TopicPartition{Topic: "jobs"})
 		c.must(simulator.NewTxnClient(c.Cluster, "till", "readers").Init())
-		poll.Every(100*time.Millisecond).Until(c, "the sync point", func() bool { return c.end("jobs") == endOfGap+1 })
+		poll.Every(100*time.Millisecond).Until(c, "the settlement", func() bool { return !log.Producers.HasUnsettledGap() })
 		if lag := c.lag(); lag != 0 {
 			t.Errorf("the lag is %d, want 0", lag)
 		}
-	})
-}
-
-// The queue begins at the latest offset, and the power fails before anything else would sync its state.
-func TestQueueKeepsItsBeginningInAPowerFailure(t *testing.T) {
-	t.Parallel()
-	for _, brokers := range []int{1, 3} {
-		t.Run(fmt.Sprint(brokers), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := start(t, 1, nil, notDurable, simulator.Brokers(brokers))
-				c.configure("share.auto.offset.reset=latest")
-				c.produce(0, 10, 0)
-				var before, after runs
-				stop := c.work(1, before.accept)
-				c.awaitLag(0)
-				c.produce(10, 10, 0)
-				c.wantRuns(&before, 10, 19)
-				stop()
-				c.sync("jobs")
-				c.losePower()
-
-				c.produce(20, 10, 0)
-				c.work(1, after.accept)
-				c.wantRuns(&after, 10, 29) // the acknowledgements are lost
-			})
-		})
-	}
-}
-
-func TestResetOfAQueueSurvivesAPowerFailureOnEachReplica(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		c := start(t, 1, nil, notDurable, simulator.Brokers(3))
-		c.produce(0, 10, 0)
-		var offsets kadm.Offsets
-		offsets.AddOffset("jobs", 0, 4, -1)
-		// The first request creates the internal topics, and franz-go does not repeat it while their coordinators load.
-		poll.Every(100*time.Millisecond).UntilNil(t, "the queue is reset", func() error {
-			_, err := c.admin.AlterShareGroupOffsets(c.ctx, "g", offsets)
-			return err
-		})
-		for _, n := range c.Nodes {
-			for _, topic := range []string{protocol.ShareGroupStateTopic, protocol.ConsumerOffsetsTopic} {
-				var records int64
-				for partition := range int32(2) {
-					log, exists := n.Broker().Parts().Store.Log(protocol.TopicPartition{Topic: topic, Partition: partition})
-					if !exists { // the response has not waited for the partition without the group
-						continue
-					}
-					records += log.EndOffset()
-					if log.Flusher.SyncedOffset() < log.EndOffset() {
-						t.Errorf("broker %d has not synced %s-%d", n.ID, topic, partition)
-					}
-				}
-				if records == 0 {
-					t.Errorf("broker %d has no records of %s", n.ID, topic)
-				}
-			}
-		}
-		c.sync("jobs")
-		c.losePower()
-		var after runs
-		c.work(1, after.accept)
-		c.wantRuns(&after, 4, 9)
 	})
 }
 
@@ -249,7 +185,7 @@ func TestDeadLettersSurviveAPowerFailure(t *testing.T) {
 func TestResentLettersSurviveAPowerFailure(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := start(t, 1, nil, notDurable, simulator.Brokers(3))
+		c := start(t, 1, nil, simulator.Brokers(3))
 		producer := c.newClient((&deadletters.Resender{Group: "g"}).ProducerOptions()...)
 		c.must(producer.BeginTransaction())
 		c.must(producer.ProduceSync(c.ctx, kgo.StringRecord("0"), kgo.StringRecord("1")).FirstErr())
@@ -330,7 +266,7 @@ func TestGapCountsTowardsNoLimit(t *testing.T) {
 		c := start(t, 1, nil, notDurable)
 		c.subscribe("jobs")
 		c.produceKeys("a")
-		c.sync("jobs")
+		c.sync("jobs", protocol.ShareGroupStateTopic, protocol.ConsumerOffsetsTopic)
 		c.loseTail()
 		c.produceKeys("b")
 		c.produceKeys("c")
@@ -370,7 +306,7 @@ func TestJobsExpireBehindAGap(t *testing.T) {
 				_, err := c.admin.AlterShareGroupOffsets(c.ctx, "g", offsets)
 				c.must(err)
 				c.produceKeys("a")
-				c.sync("jobs")
+				c.sync("jobs", protocol.ShareGroupStateTopic, protocol.ConsumerOffsetsTopic)
 				c.produceKeys("a")
 				c.loseTail()
 				c.produceKeys("a")

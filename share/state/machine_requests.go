@@ -107,7 +107,6 @@ func (m *machine) deleteState(now time.Time, r *Request, fx *effects) {
 // regular snapshots elsewhere (parts.go).
 func (m *machine) writeUpdate(now time.Time, r *Request, u Update, fx *effects) {
 	w := &write{request: r, update: u, hasUpdate: true, snapshotEpoch: m.snapshotEpoch}
-	w.setsFirstOffset = m.startOffset == NoOffset && u.StartOffset != NoOffset
 	if m.logMayDiffer || (m.snapshotIsDue() && !m.isLarge()) {
 		w.snapshot = m.encodeSnapshot(now)
 		w.snapshotEpoch++

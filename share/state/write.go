@@ -19,8 +19,6 @@ type write struct {
 	hasUpdate     bool
 	update        Update
 	snapshotEpoch int32 // the epoch of the snapshot that the update follows
-	// setsFirstOffset means that the update gives a start offset to a state that has none.
-	setsFirstOffset bool
 }
 
 // recordBytes is an upper bound for the size of a record without its group id and its batches.
@@ -35,11 +33,7 @@ func (w *write) Size() int {
 	return mostRecords*(recordBytes+len(w.key.Group)) + len(w.snapshot) + len(w.update.Batches)*maxBatchBytes
 }
 
-// Kind syncs the writes that say where a group begins. If a power failure took one of them, the group could begin again at the end
-// of the log, and skip records. The loss of any other write only repeats deliveries.
-func (w *write) Kind() coordinator.Kind {
-	return coordinator.Kind{Synced: w.replacement != nil || w.tombstone || w.setsFirstOffset}
-}
+func (w *write) Kind() coordinator.Kind { return coordinator.Kind{} }
 
 // AppendTo adds the records to b. Add and AddTombstone take the record from b.Key and b.Value, which are reused buffers.
 func (w *write) AppendTo(b *coordinator.BatchBuilder) {

@@ -19,7 +19,6 @@ type appender struct {
 	producers  *Producers
 	flusher    *Flusher
 	durability *Durability
-	limit      *Limit
 	space      Space
 }
 
@@ -61,8 +60,7 @@ func (a *appender) write(batches []byte, span batchRange, w Writer) (AppendInfo,
 	if err := a.writeToFile(s, batches, position, w.priority); err != nil {
 		return AppendInfo{}, err
 	}
-	records, err := a.updateState(s, batches, position)
-	if err != nil {
+	if err := a.updateState(s, batches, position); err != nil {
 		return AppendInfo{}, err
 	}
 	a.reader.newest.noteAppend(a.offsets.end.Load())
@@ -71,7 +69,6 @@ func (a *appender) write(batches []byte, span batchRange, w Writer) (AppendInfo,
 	s.size.Store(position + int64(len(batches)))
 	a.offsets.end.Store(span.last + 1)
 	a.durability.afterAppend(pending, batches, w.hold)
-	a.limit.noteAppend(records, span.last+1)
 	return AppendInfo{
 		FirstOffset:    span.first,
 		LastOffset:     span.last,
@@ -109,8 +106,8 @@ func (a *appender) writeToFile(s *segment, batches []byte, position int64, p Pri
 }
 
 // updateState updates indexes, leader epochs, producers and tail after batches were written at
-// position. It returns the number of their records. If it fails, the log has failed, because the content of the files is unknown.
-func (a *appender) updateState(s *segment, batches []byte, position int64) (records int64, err error) {
+// position. If it fails, the log has failed, because the content of the files is unknown.
+func (a *appender) updateState(s *segment, batches []byte, position int64) error {
 	cfg := a.cfg.Load()
 	s.synced = false
 	if position == 0 {
@@ -121,26 +118,24 @@ func (a *appender) updateState(s *segment, batches []byte, position int64) (reco
 	for rest := batches; len(rest) > 0; {
 		h, b, next, err := splitBatch(rest)
 		if err != nil {
-			return 0, a.status.fail("append", err) // not reached: the batches were checked
+			return a.status.fail("append", err) // not reached: the batches were checked
 		}
 		h.position = position
 		if err := s.addToIndexes(h, due, cfg.IndexIntervalBytes); err != nil {
-			return 0, a.status.fail("writing an index", err)
+			return a.status.fail("writing an index", err)
 		}
 		due = h.nextOffset()
 		if h.magic < 2 { // the old formats have no leader epochs, and Kafka then also drops the known ones
-			records++
 			if err := a.metadata.clearEpochsOrFail(); err != nil {
-				return 0, err
+				return err
 			}
 		} else {
 			if err := a.metadata.recordEpochOfBatch(h.epoch, h.base); err != nil {
-				return 0, err
+				return err
 			}
 			batch := record.Batch(b)
-			records += int64(batch.Count())
 			if err := a.producers.update(s, batch); err != nil {
-				return 0, a.status.fail("writing the transaction index", err)
+				return a.status.fail("writing the transaction index", err)
 			}
 			transactional = transactional || batch.IsTransactional()
 		}
@@ -151,7 +146,7 @@ func (a *appender) updateState(s *segment, batches []byte, position int64) (reco
 	if transactional {
 		a.producers.updateFirstUnstable() // a transaction may have begun or ended, which can move the last stable offset
 	}
-	return records, nil
+	return nil
 }
 
 // fits reports whether an offset can be stored relative to a segment's base offset.

@@ -33,7 +33,7 @@
 // # Parts
 //
 // A [Log] appends, truncates, closes and reports its offsets. Its parts do the rest: [Reader], [Metadata], [Producers], [Flusher],
-// [Durability], [Limit], [Tier], [Retention], [Compactor] and [Checker]. [Open] loads a log and recovers it after a crash. The parts share
+// [Durability], [Tier], [Retention], [Compactor] and [Checker]. [Open] loads a log and recovers it after a crash. The parts share
 // a core, with the locks mu and syncMu. An error from its status.fail stops the log for good, whereas one from status.storageError fails
 // only that call. A [Transfer] moves a log to another directory while it is in use. All logs of a broker share one [FileCache].
 //
@@ -61,5 +61,5 @@
 //
 // The log of a durable topic also hands each append to the journal of its log directory; see [Durability]. After a crash, a "replay"
 // appends the batches from the journal that the log lacks (replay.go). In any other topic, a power loss can take acknowledged records.
-// Their offsets are not used again; see [Limit] and [Log.AppendGap].
+// Their offsets are not used again; see [Log.AppendGap].
 package commitlog

@@ -38,8 +38,8 @@ func (d *Durability) End() int64 {
 	return min(max(d.end.Load(), d.flusher.SyncedOffset()), d.offsets.end.Load())
 }
 
-// Request makes all records durable in the background, and does not block. Appends do that by themselves. It is for the records from
-// before the topic became durable, and for those of a log that has just moved here.
+// Request makes all records durable in the background, and does not block. The appends of a durable topic do that by themselves. It is
+// for flush.messages, for the records from before the topic became durable, and for those of a log that has just moved here.
 func (d *Durability) Request() {
 	end := d.offsets.end.Load()
 	if requested := d.requested.Load(); max(requested, d.End()) < end {

@@ -214,8 +214,7 @@ func (ld *loader) initPartsAtLogEnd() error {
 // compareWithCheckpoints finds out whether the log has lost records. It follows the replay, which gives the log its final end.
 func (ld *loader) compareWithCheckpoints() {
 	l, o := ld.log, ld.options
-	committed := l.AdvanceHighWatermark(o.HighWatermark)
-	l.Limit().Set(committed, 0) // the checkpoint of the high watermark covers these offsets, even if nothing shows that they are synced
+	l.AdvanceHighWatermark(o.HighWatermark)
 	ld.reportShortLog()
 	if o.HighWatermark > max(l.EndOffset(), l.LostBelow()) {
 		l.offsets.lostBelow.Store(o.HighWatermark) // committed records are missing; see Log.LostBelow

@@ -40,7 +40,6 @@ type Log struct {
 	Tier       Tier
 	Retention  Retention
 	Compactor  Compactor
-	limit      Limit
 	appender   appender
 
 	core
@@ -100,7 +99,6 @@ func newLog(o Options) *Log {
 	}
 	l.Flusher = Flusher{core: c, metadata: metadata, producers: producers}
 	l.Durability = Durability{core: c, flusher: flusher}
-	l.limit = Limit{core: c, flusher: flusher, durability: &l.Durability, store: o.Limits}
 	l.appender = appender{
 		core:       c,
 		reader:     &l.Reader,
@@ -108,7 +106,6 @@ func newLog(o Options) *Log {
 		producers:  producers,
 		flusher:    flusher,
 		durability: &l.Durability,
-		limit:      &l.limit,
 		space:      cmp.Or[Space](o.Space, unknownSpace{}),
 	}
 	l.Tier = Tier{core: c, metadata: metadata, producers: producers, appender: &l.appender}
@@ -132,9 +129,6 @@ func newLog(o Options) *Log {
 
 // Partition returns the partition whose records the log has.
 func (l *Log) Partition() protocol.TopicPartition { return l.status.partition }
-
-// Limit returns the part that knows which offsets may be acknowledged.
-func (l *Log) Limit() *Limit { return &l.limit }
 
 // Disk returns the state of the log directory that contains the log.
 func (l *Log) Disk() Disk { return l.disk }

@@ -68,8 +68,6 @@ type Options struct {
 	Journaled *journal.Contents
 	// WasDurable means that the last process has acknowledged only durable records, and that Journaled is intact.
 	WasDurable bool
-	// Limits stores the offset limit. Without it, all offsets may be acknowledged.
-	Limits LimitStore
 	// Aside sets aside the committed records that [Log.SetAsideAndTruncateTo] removes. Optional.
 	Aside Aside
 	// Disk describes the state of the log directory. Optional.

@@ -29,11 +29,12 @@ type Producers struct {
 	successor             *Producers // after a move to another log directory, the new log has the state; otherwise nil
 
 	// These summarize p.state for readers that must not wait for mu.
-	firstUnstable    atomic.Int64 // where the oldest unfinished transaction begins (below the end offset), or noUnstableOffset
-	unstableOutdated atomic.Bool  // firstUnstable does not consider the current high watermark yet
-	count            atomic.Int32 // the number of producers
-	openSince        atomic.Int64 // see OpenSince; noOpenTransaction if none is open
-	unsettledGap     atomic.Bool  // see HasUnsettledGap
+	firstUnstable    atomic.Int64           // where the oldest unfinished transaction begins (below the end offset), or noUnstableOffset
+	unstableOutdated atomic.Bool            // firstUnstable does not consider the current high watermark yet
+	count            atomic.Int32           // the number of producers
+	openSince        atomic.Int64           // see OpenSince; noOpenTransaction if none is open
+	unsettledGap     atomic.Bool            // see HasUnsettledGap
+	blanks           atomic.Pointer[blanks] // nil if the log has had no gap
 }
 
 // All returns copies of the states of all producers, in no order.
@@ -76,6 +77,7 @@ func (p *Producers) update(s *segment, b record.Batch) error {
 	ended := p.state.Append(b)
 	if b.Count() == 0 {
 		p.unsettledGap.Store(p.state.Gap().Unsettled)
+		p.noteBlanks()
 	}
 	if ended == nil || !ended.Aborted {
 		return nil
@@ -102,4 +104,5 @@ func (p *Producers) reset(offset int64) {
 	p.firstUnstable.Store(noUnstableOffset)
 	p.openSince.Store(noOpenTransaction)
 	p.unsettledGap.Store(false)
+	p.noteBlanks()
 }

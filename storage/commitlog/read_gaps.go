@@ -2,15 +2,16 @@ package commitlog
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// Gaps returns the gaps of AppendGap that end after the offset from. A gap includes a record.SyncPoint, another kind of empty batch,
-// that follows it directly. Gaps misses those that compaction has dropped, or that are only in tiered storage. A gap begins a leader
-// epoch, so Gaps reads about one header for each epoch from that offset on. Errors are those of Reader.Read.
+// Gaps returns the gaps of AppendGap that end after the offset from. A record.Settlement counts as a gap if it follows one directly, or ends
+// the log. Gaps misses those that compaction has dropped, or that are only in tiered storage. A gap begins a leader epoch, so Gaps reads
+// about one header for each epoch from that offset on. Errors are those of Reader.Read.
 func (l *Log) Gaps(from int64) (gaps record.Gaps, err error) {
 	epochs, end := l.Metadata.epochsAndEnd()
 	from = max(from, l.StartOffset())
@@ -20,14 +21,15 @@ func (l *Log) Gaps(from int64) (gaps record.Gaps, err error) {
 			candidates = append(candidates, e.offset)
 		}
 	}
+	candidates = append(candidates, max(l.TrimBlanks(end), from))
+	slices.Sort(candidates)
 	for _, offset := range candidates {
 		for offset = gaps.Skip(offset); offset < end; offset = gaps.Skip(offset) { // a large gap has several batches
 			header, err := l.Reader.batchHeaderOf(offset, end)
 			if err != nil {
 				return nil, err
 			}
-			followsGap := gaps.Count(offset-1, offset) > 0
-			if header == nil || !header.IsGap() && !(followsGap && header.IsSyncPoint()) {
+			if !header.IsBlank() {
 				break
 			}
 			gaps = gaps.Append(record.OffsetGap{From: header.BaseOffset(), To: header.LastOffset() + 1})

@@ -54,8 +54,8 @@ func (rd *Reader) firstGapIn(r Range, upTo int64) (base int64, found bool, err e
 	return 0, false, nil
 }
 
-// isGapAt also counts a record.SyncPoint, which can follow a gap, and is as empty.
+// isGapAt also counts a record.Settlement, which can follow a gap, and is as empty.
 func (rd *Reader) isGapAt(offset, upTo int64) (bool, error) {
 	header, err := rd.HeaderAt(max(offset, rd.offsets.start.Load()), upTo)
-	return len(header) >= record.HeaderSize && header.Magic() >= 2 && (header.IsGap() || header.IsSyncPoint()), err
+	return header.IsBlank(), err
 }

@@ -10,13 +10,7 @@ import (
 
 func TestReadWithoutGaps(t *testing.T) {
 	l := mustOpen(t, testOptions(vfstest.NewMem()))
-	appendTwo := func(epoch int32) {
-		b := batchOf(t, 2, 1700000000000)
-		b.SetBaseOffset(l.EndOffset())
-		b.SetLeaderEpoch(epoch)
-		_, err := l.AppendAsFollower(b, epoch)
-		must(t, err)
-	}
+	appendTwo := func(epoch int32) { appendAt(t, l, batchOf(t, 2, 1700000000000), epoch) }
 	appendTwo(0) // 0
 	appendTwo(1) // 2: an epoch without a gap
 	must(t, l.AppendGap(100, 2))
@@ -24,11 +18,7 @@ func TestReadWithoutGaps(t *testing.T) {
 	appendTwo(3) // 200
 	const end = 5_000_000_000
 	must(t, l.AppendGap(end-1, 4))
-	syncPoint := record.SyncPoint(1700000000000)
-	syncPoint.SetBaseOffset(end - 1)
-	syncPoint.SetLeaderEpoch(4)
-	_, err := l.AppendAsFollower(syncPoint, 4)
-	must(t, err)
+	appendAt(t, l, record.Settlement(1700000000000), 4)
 
 	for _, tt := range []struct {
 		from, upTo int64

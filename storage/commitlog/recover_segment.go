@@ -134,8 +134,8 @@ func (rc *recovery) durableBelow() int64 {
 		return math.MaxInt64
 	}
 	// The recovery point can be far behind, because it also needs the indexes. Only a durable topic stores no high watermark beyond its
-	// durable records. WasDurable alone does not show that, because it also holds for any log that has acknowledged nothing.
-	if rc.options.WasDurable && rc.options.Config.IsDurable() {
+	// durable records.
+	if rc.options.WasDurable {
 		return max(rc.options.RecoveryPoint, rc.journaled.syncedBelow(rc.options.HighWatermark))
 	}
 	return rc.options.RecoveryPoint

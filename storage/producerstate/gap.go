@@ -6,11 +6,9 @@ import "github.com/gracchus-mq/gracchus/protocol/record"
 // there is none.
 type Gap struct {
 	From, To int64
-	// Unsettled means that no record.SyncPoint follows the gap. The leader appends that empty batch when it has brought the partition's
+	// Unsettled means that no record.Settlement follows the gap. The leader appends that empty batch when it has brought the partition's
 	// transactions into agreement with their coordinators. An unsettled gap includes the unsettled ones before it.
 	Unsettled bool
-	// MayHideSynced means that even synced records may be lost. Otherwise only unsynced ones are.
-	MayHideSynced bool
 }
 
 // Gap returns the log's last gap.
@@ -19,14 +17,13 @@ func (s *State) Gap() Gap { return s.gap }
 // appendEmpty records a batch without records and without a producer.
 func (s *State) appendEmpty(b record.Batch) {
 	switch {
-	case b.IsSyncPoint():
+	case b.IsSettlement():
 		s.gap.Unsettled = false
 	case b.IsGap():
 		if !s.gap.Unsettled {
 			s.gap = Gap{From: b.BaseOffset(), Unsettled: true}
 		}
 		s.gap.To = b.NextOffset()
-		s.gap.MayHideSynced = s.gap.MayHideSynced || b.MayHideSynced()
 		for _, p := range s.producers.byID {
 			p.wroteAfterGap = false
 		}
@@ -59,11 +56,8 @@ func (s *State) KnowsNextSequence(id int64) bool {
 }
 
 // Kafka's snapshots have no field for the gap, so it is stored as a producer with the id −1. Its timestamp is negative, so Kafka
-// drops it as expired. The bits below are in the place of the coordinator epoch.
-const (
-	unsettledBit     = 1 << 0
-	mayHideSyncedBit = 1 << 1
-)
+// drops it as expired. This bit is in the place of the coordinator epoch.
+const unsettledBit = 1
 
 // IsGap reports whether this entry of a snapshot describes the log's last gap, and no producer.
 func (p *Producer) IsGap() bool { return p.ID == record.NoProducerID }
@@ -76,9 +70,6 @@ func (g Gap) snapshotEntry() *Producer {
 	if g.Unsettled {
 		p.CoordinatorEpoch |= unsettledBit
 	}
-	if g.MayHideSynced {
-		p.CoordinatorEpoch |= mayHideSyncedBit
-	}
 	return &p
 }
 
@@ -88,9 +79,8 @@ func gapOfSnapshotEntry(p *Producer) Gap {
 		return Gap{}
 	}
 	return Gap{
-		From:          -1 - p.LastTimestamp,
-		To:            last.LastOffset + 1,
-		Unsettled:     p.CoordinatorEpoch&unsettledBit != 0,
-		MayHideSynced: p.CoordinatorEpoch&mayHideSyncedBit != 0,
+		From:      -1 - p.LastTimestamp,
+		To:        last.LastOffset + 1,
+		Unsettled: p.CoordinatorEpoch&unsettledBit != 0,
 	}
 }

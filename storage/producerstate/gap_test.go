@@ -59,11 +59,11 @@ func TestGapSurvivesSnapshots(t *testing.T) {
 		batch record.Batch
 		want  Gap
 	}{
-		{record.SyncPoint(1), Gap{}},
+		{record.Settlement(1), Gap{}},
 		{record.Gap(9), Gap{From: 1, To: 10, Unsettled: true}},
-		{record.Gap(1e9), Gap{From: 1, To: 1e9 + 10, Unsettled: true, MayHideSynced: true}},
-		{record.Gap(10), Gap{From: 1, To: 1e9 + 20, Unsettled: true, MayHideSynced: true}},
-		{record.SyncPoint(1), Gap{From: 1, To: 1e9 + 20, MayHideSynced: true}},
+		{record.Gap(1e9), Gap{From: 1, To: 1e9 + 10, Unsettled: true}},
+		{record.Gap(10), Gap{From: 1, To: 1e9 + 20, Unsettled: true}},
+		{record.Settlement(1), Gap{From: 1, To: 1e9 + 20}},
 		{record.Gap(9), Gap{From: 1e9 + 21, To: 1e9 + 30, Unsettled: true}},
 	} {
 		p.appendEmpty(step.batch)

@@ -142,7 +142,7 @@ func TestTieredOnlyReplicaLosesItsLog(t *testing.T) {
 		next := c.skips(0, replicastatus.MissingLog)
 		c.store.Inject(nil)
 		values := c.write("anew", 25)
-		c.has(0, next+19, 6) // the guessed gap takes a segment of its own
+		c.has(0, next+19, 5)
 		c.readsFrom(0, values)
 	})
 }

@@ -20,17 +20,6 @@ func (a *Applier) TopicConfig(ctx context.Context, topic string) (*config.Topic,
 	return a.effective(topic, own), nil
 }
 
-// SyncsEachRecord reads whether a topic has flush.messages=1, or is durable although the broker's default is not. The internal topics
-// follow that default. The topic need not have a log on this broker.
-func (a *Applier) SyncsEachRecord(ctx context.Context, topic string) (bool, error) {
-	own, err := dynconfig.TopicConfig(ctx, a.zk.Configs, topic)
-	if err != nil {
-		return false, err
-	}
-	cfg := a.withTieringRules(topic, own)
-	return cfg.FlushMessages <= 1 || cfg.Durable && !a.cfg.Settings.Topic(nil).Durable, nil
-}
-
 // effective returns the configuration for the logs of a topic. overrides has the topic's own settings.
 func (a *Applier) effective(topic string, overrides map[string]string) *config.Topic {
 	// The broker refuses a topic that has turned tiered storage on while the broker runs without it. updateRefusal also records that.

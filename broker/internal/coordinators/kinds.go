@@ -91,7 +91,6 @@ var kinds = []Kind{{
 			Connections:    d.Sizes.TransactionConnections(),
 			PartitionsOf:   d.PartitionsOf,
 			NextProducerID: d.NextProducerID,
-			FlushedTopics:  d.FlushedTopics,
 			RecordLosses:   d.RecordLosses,
 			Logger:         logger,
 		}, log, d.View, d.Peers)

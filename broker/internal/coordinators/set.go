@@ -17,7 +17,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 	"github.com/gracchus-mq/gracchus/replica"
-	"github.com/gracchus-mq/gracchus/txn"
 )
 
 // Deps are what the coordinators are built from. A field is required unless its comment says what nil means.
@@ -43,8 +42,6 @@ type Deps struct {
 	// CreateTopic creates a coordinator's topic. It returns nil if the topic exists or is being created.
 	CreateTopic    func(ctx context.Context, topic string) error
 	NextProducerID func(ctx context.Context) (int64, error)
-	// FlushedTopics tells which topics have flush.messages=1. nil means that none has.
-	FlushedTopics txn.FlushedTopics
 	// RecordLosses stores reports about lost records. nil discards them.
 	RecordLosses func(context.Context, []replicastatus.Loss) error
 	Logger       func(name string) *slog.Logger

@@ -18,7 +18,7 @@ import (
 //  1. It asks all coordinators. They make sure that no open transaction of the partition can commit.
 //  2. It reports the transactions that may have lost a part.
 //  3. It ends the open transactions.
-//  4. It appends a record.SyncPoint, which opens the partition again.
+//  4. It appends a record.Settlement, which opens the partition again.
 
 // settleGaps settles partitions, in as few inquiries as their size allows.
 func (s *settler) settleGaps(ctx context.Context, partitions []*replica.Transactions) error {
@@ -48,7 +48,7 @@ func (s *settler) nextInquiry(partitions []*replica.Transactions) (inquiry *txn.
 
 func (s *settler) addGap(inquiry *txn.Inquiry, t *replica.Transactions) {
 	closedFor := time.Since(s.closedSince(t.TP, t.LeaderEpoch))
-	inquiry.Gaps = append(inquiry.Gaps, txn.PartitionGap{TP: t.TP, ClosedMS: closedFor.Milliseconds(), MayHideSynced: t.Gap.MayHideSynced})
+	inquiry.Gaps = append(inquiry.Gaps, txn.PartitionGap{TP: t.TP, ClosedMS: closedFor.Milliseconds(), MayHideSynced: true})
 	for _, producer := range t.Producers {
 		if isInterrupted(t, producer) && !t.Copied[producer.ID] { // no coordinator here knows a transaction that a mirror has copied
 			inquiry.Open = append(inquiry.Open, openOf(t, producer))
@@ -102,10 +102,10 @@ func (s *settler) lossesOf(t *replica.Transactions, endings []ending, suspects [
 			losses = append(losses, s.loss(t, id, producerID, from, t.Gap.To, detail))
 		}
 	}
-	// Only a producer's first report is kept. Aborts come first, because only their reports point to records before the gap. A Whole
-	// verdict means that the gap hides no committed record of the transaction. A Doomed suspect is still open, and must abort.
+	// Only a producer's first report is kept. Aborts come first, because only their reports point to records before the gap. A
+	// Doomed suspect is still open, and must abort.
 	for _, e := range endings {
-		if !e.verdict.Whole && e.verdict.Outcome != txn.Commit {
+		if e.verdict.Outcome != txn.Commit {
 			report(e.verdict.ID, e.producer.ID, e.producer.TxnFirstOffset,
 				"Records of a transaction are still in the log, but aborted. It may be committed in other partitions, and so may later ones.")
 		}
@@ -120,7 +120,7 @@ func (s *settler) lossesOf(t *replica.Transactions, endings []ending, suspects [
 		}
 	}
 	for _, e := range endings {
-		if !e.verdict.Whole && e.verdict.Outcome == txn.Commit {
+		if e.verdict.Outcome == txn.Commit {
 			report(e.verdict.ID, e.producer.ID, t.Gap.From, "A committed transaction may lack its last records in this partition.")
 		}
 	}

@@ -67,7 +67,10 @@ func newDamagePlan(rnd *rand.Rand) plan {
 	for range count {
 		d.moments = append(d.moments, pick(rnd, moments...))
 	}
-	return plan{brokers: 3, fault: damagedDisk, load: between(rnd, 2*time.Second, 8*time.Second), queueStart: "earliest", damage: d}
+	return plan{
+		brokers: 3, fault: damagedDisk, load: between(rnd, 2*time.Second, 8*time.Second), queueStart: "earliest", damage: d,
+		hasDurableCoordinators: true,
+	}
 }
 
 const (

@@ -67,10 +67,10 @@ const (
 
 // history is what has happened in a run. Its methods may be called concurrently, and the checker holds mu.
 type history struct {
-	mu        sync.Mutex
-	fault     fault
-	isDurable bool // as in plan
-	era       int
+	mu                                sync.Mutex
+	fault                             fault
+	isDurable, hasDurableCoordinators bool // as in plan
+	era                               int
 	// committed has all that was committed at a place, according to clients and to the leaders' logs before each failure.
 	committed map[place][]content
 	// acknowledged has the records of the present era whose producers got a response.

@@ -23,10 +23,12 @@ type plan struct {
 	brokers int
 	fault   fault
 	load    time.Duration // until the first failure
-	// isDurable is the brokers' default of gracchus.durable. Without it, only the topics with flush.messages=1 keep all records.
+	// isDurable is gracchus.durable of the clients' topics. Without it, only those with flush.messages=1 keep all records.
 	isDurable bool
-	twice     bool // a second failure hits the recovery
-	// rests says that the idle topic has records, and that nothing happens for some minutes after them. Otherwise it is empty.
+	// hasDurableCoordinators is the brokers' default, which the internal topics follow. It is set if isDurable is.
+	hasDurableCoordinators bool
+	twice                  bool // a second failure hits the recovery
+	// rests says that the idle topic has records, and that nothing happens for a while after them. Otherwise it is empty.
 	rests bool
 	// queueStart is the queue's share.auto.offset.reset.
 	queueStart string
@@ -48,6 +50,10 @@ func newPlan(rnd *rand.Rand) plan {
 		p.fault = pick(rnd, powerFailure, powerFailure, powerFailure, brokerLost, brokerLost, uncleanElection, killAll)
 	}
 	p.isDurable = rnd.IntN(3) > 0
+	p.hasDurableCoordinators = p.isDurable || rnd.IntN(2) == 0
+	if !p.hasDurableCoordinators { // a queue that loses its state begins anew
+		p.queueStart = "earliest"
+	}
 	return p
 }
 

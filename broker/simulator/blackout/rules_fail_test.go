@@ -15,6 +15,7 @@ type example struct {
 
 func newExample() example {
 	x := example{newHistory(powerFailure), newEndState()}
+	x.hasDurableCoordinators = true
 	x.write(plainTopic, 0, "kept")
 	x.addCommitted(entry{at(plainTopic, 1), content{value: "lost"}})
 	x.write(syncedTopic, 0, "synced")
@@ -139,7 +140,7 @@ func TestEachRuleCanFail(t *testing.T) {
 		{"a duplicate", func(x example) { x.write(targetTopic, 1, "original") }, forwardedOnce},
 		{"a forwarded record has failed", func(x example) { x.write(idleTopic, 0, "original") }, forwardedOnce},
 		{"a dead letter is lost", func(x example) { x.lose(deadLetterTopic, 0) }, deadLetterMissing},
-		{"the idle topic has a gap", func(x example) { x.gaps = append(x.gaps, span{partitionOf(idleTopic), 0, 9}) }, needlessGap},
+		{"a synced topic has a gap", func(x example) { x.gaps = append(x.gaps, span{partitionOf(syncedTopic), 1, 9}) }, needlessGap},
 		{"a synced topic loses a record", func(x example) { x.lose(syncedTopic, 0) }, needlessGap},
 		{"kill -9 makes a gap", func(x example) { x.fault = killAll }, needlessGap},
 		{"a replica differs", func(x example) { x.differing = []string{"plain-0"} }, replicasDiffer},

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // rule names a promise. A violation begins with that name.
@@ -248,7 +250,7 @@ func (c *checker) cannotLose(topic string) bool {
 	if c.fault == uncleanElection || c.fault == damagedDisk {
 		return false
 	}
-	return c.fault == killAll || c.isDurable || topic == idleTopic || areSynced([]string{topic})
+	return c.fault == killAll || c.isDurable || areSynced([]string{topic})
 }
 
 func (c *checker) checkNeedlessGaps() {
@@ -287,15 +289,21 @@ func (c *checker) checkTransactions() {
 		// After a gap, a leader aborts the records of a version 1 transaction unless their commit is proven.
 		isUnproven := !t.version2 && len(c.end.gaps) > 0 && c.end.reportedIDs[t.id]
 		losesNothing := c.fault == killAll || c.fault == damagedDisk && !isUnproven
-		mustBeWhole := t.era == c.era || losesNothing || (t.synced || c.isDurable) && c.fault != uncleanElection
+		mustBeWhole := t.era == c.era || losesNothing || (t.synced || c.isDurable) && c.hasDurableCoordinators && c.fault != uncleanElection
 		switch {
 		case isWhole:
 		case mustBeWhole && (len(parts) > 0 || t.outcome == committed):
 			c.fail(transactionNotWhole, "%s on %v has only %q", name, t.topics, parts)
-		case len(parts) > 0 && !c.end.reportedIDs[t.id]:
+		case len(parts) > 0 && !c.end.reportedIDs[t.id] && !c.mayForgetIDs():
 			c.fail(partNotReported, "%s on %v has only %q", name, t.topics, parts)
 		}
 	}
+}
+
+// mayForgetIDs reports whether the transaction log may have lost all records of an id. Only the report of its gap is left then.
+func (c *checker) mayForgetIDs() bool {
+	isOfTransactionLog := func(s span) bool { return s.Topic == protocol.TransactionStateTopic }
+	return !c.hasDurableCoordinators && slices.ContainsFunc(c.end.losses, isOfTransactionLog)
 }
 
 func (c *checker) checkAborted(t transaction, visibleParts []string) {

@@ -21,9 +21,7 @@ func TestBlackout(t *testing.T) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		p := newPlan(rnd)
 		all := properties(p.brokers)
-		if !p.isDurable {
-			all["gracchus.durable"] = "false"
-		}
+		all["gracchus.durable"] = fmt.Sprint(p.hasDurableCoordinators)
 		s := newSite(t, simulator.Config{Seed: seed, Logger: logger, Properties: all}, p, rnd)
 		s.run()
 		s.stop(slices.Concat(s.writers, s.readers))
@@ -37,8 +35,8 @@ const (
 	patience = 90 * time.Second
 	// electionWait replaces the five minutes for which a partition waits for a broker. Simulated time also takes processor time.
 	electionWait = 12 * time.Second
-	// restTime is long enough for a log to count as idle.
-	restTime = 4*time.Minute + 15*time.Second
+	// restTime is long enough for a trim of the journal.
+	restTime = 30 * time.Second
 )
 
 // site is a cluster with its clients. Only the goroutine of the test changes it.
@@ -60,6 +58,7 @@ type site struct {
 func newSite(t *testing.T, cfg simulator.Config, p plan, rnd *rand.Rand) *site {
 	s := &site{plan: p, rnd: rnd, history: newHistory(p.fault), tripwire: newTripwire(), readTopics: localReadTopics}
 	s.history.isDurable = p.isDurable
+	s.history.hasDurableCoordinators = p.hasDurableCoordinators
 	cfg.Brokers = p.brokers
 	cfg.Embedded = p.brokers == 1
 	cfg.Logger = slog.New(slog.NewMultiHandler(cfg.Logger.Handler(), panicWatcher{s}))

@@ -79,9 +79,12 @@ func (s *site) createTopics() error {
 		if i := slices.Index(replicas, s.plan.damage.victim); i > 0 && s.rnd.IntN(2) == 0 { // a damaged leader is the harder case
 			replicas[0], replicas[i] = replicas[i], replicas[0]
 		}
-		settings := topicSettings[topic]
+		settings := map[string]string{}
+		maps.Copy(settings, topicSettings[topic])
+		if !s.plan.isDurable && s.plan.fault != damagedDisk {
+			settings["gracchus.durable"] = "false"
+		}
 		if topic == compactedTopic && s.plan.damage.dropsTombstones {
-			settings = maps.Clone(settings)
 			settings["delete.retention.ms"] = "4000"
 		}
 		if err := simulator.CreateAssignedTopic(w, topic, [][]int32{replicas}, settings); err != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 // A source that runs Gracchus covers the offsets of records that it has lost with an empty batch, a gap (record.Gap). It sends
-// consumers such a batch only if no record follows, so a gap can also show as a "hole": missing offsets before the first batch of a
+// a mirror such a batch only if no record follows, so a gap can also show as a "hole": missing offsets before the first batch of a
 // response. Either way the log here gets a gap of its own, from its end to the source's next record.
 //
 // The log here may have the lost records. It keeps them, and its gap begins later:
@@ -95,7 +95,7 @@ func (p *Partition) skipGap(ctx context.Context, log *commitlog.Log, records []b
 	}
 	end := log.EndOffset()
 	next := nextRecordOffset(first)
-	isHole := first.BaseOffset() > end+1 // one missing offset is no hole: it is an empty record.SyncPoint batch
+	isHole := first.BaseOffset() > end+1 // one missing offset is no hole: it is an empty record.Settlement batch
 	if isHole && log.Config().Compact {  // the hole may have had tombstones, which the append checks
 		if next-end >= largeHole {
 			p.progress.recordGap()

@@ -175,6 +175,7 @@ var ErrRedirected = errors.New("the source's leader prefers another replica")
 
 // Fetch sends a fetch. The records in the response are valid until the next request.
 func (c *Conn) Fetch(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	protocol.AskForLastGap(&req.UnknownTags)
 	req.ReplicaID = consumer // to the source, a mirror is an ordinary consumer
 	resp, err := c.send(ctx, req)
 	if err != nil {

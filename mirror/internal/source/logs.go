@@ -95,6 +95,7 @@ func listOffsets(
 	ctx context.Context, sendRequest sendFunc, queries map[protocol.TopicPartition]LogQuery, timestamp int64,
 ) (offsetResults, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
+	protocol.AskForLastGap(&req.UnknownTags)
 	index := map[string]int{} // the place of each topic in req.Topics; TopicEntry finds the entry there, or appends one
 	req.ReplicaID = consumer
 	for tp, q := range queries {

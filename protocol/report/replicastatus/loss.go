@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// NoLimit stands in for a log's offset limit if that is unknown, as after the loss of a disk. The limit is a stored bound on the
-// offsets that the log has ever had.
+// NoLimit stands in for the limit of a log in doubt if that is unknown, as after the loss of a disk. The limit is an offset that none of
+// its lost records reaches.
 const NoLimit int64 = math.MaxInt64
 
 // Loss says that a partition has lost committed records, or may have. Its leader has covered their offsets with a gap, so that no new

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/journal"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
@@ -122,35 +121,6 @@ func TestAppendsDuringFsyncShareTheNext(t *testing.T) {
 		synctest.Wait()
 		if log, _ := p.Log(); syncs.Load() != 2 || log.HighWatermark() != 11 {
 			t.Errorf("high watermark %d after %d fsyncs, want 11 after 2", log.HighWatermark(), syncs.Load())
-		}
-	})
-}
-
-// Syncs that wait for the disk leave room for appends.
-func TestSyncStreamsAreLimited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.configure("t", func(c *config.Topic) { c.FlushMessages = 2 })
-		w.start()
-		var partitions []*Partition
-		for i := range int32(maxSyncStreams + 5) {
-			p := w.leads(protocol.TopicPartition{Topic: "t", Partition: i}, 5)
-			partitions = append(partitions, p)
-		}
-		w.faults.Hang(func(c vfstest.Call) bool { return c.Op == vfstest.OpSync && strings.HasSuffix(c.Name, ".log") })
-		for _, p := range partitions {
-			mustAppend(t, p, produceAll(), batch(t, 1, 2))
-			synctest.Wait()
-		}
-		if n := w.faults.Hung(); n != maxSyncStreams {
-			t.Errorf("%d fsyncs are under way, want %d", n, maxSyncStreams)
-		}
-		w.faults.Resume()
-		synctest.Wait()
-		for _, p := range partitions {
-			if log, _ := p.Log(); log.Flusher.SyncedOffset() != 2 {
-				t.Errorf("%v is synced up to %d, want 2", p.tp, log.Flusher.SyncedOffset())
-			}
 		}
 	})
 }

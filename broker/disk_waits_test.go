@@ -1,7 +1,10 @@
 package broker_test
 
 import (
+	"runtime"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,11 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
-	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/journal"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
-// A record is neither acknowledged nor committed before the disk has it. In a topic that is not durable, the disk must have the offset limit.
+// A record is neither acknowledged nor committed before the disk has it.
 func TestRecordsWaitForTheDisk(t *testing.T) {
 	for _, c := range []struct {
 		name     string
@@ -27,16 +31,14 @@ func TestRecordsWaitForTheDisk(t *testing.T) {
 		{"leader, acks=all", []int32{1, 2}, 1, kgo.AllISRAcks()},
 		{"follower", []int32{1, 2}, 2, kgo.AllISRAcks()},
 	} {
-		for durable, file := range map[string]string{"true": "gracchus-journal", "false": "gracchus-offset-limits"} {
-			t.Run(c.name+", durable="+durable, func(t *testing.T) {
-				t.Parallel()
-				synctest.Test(t, func(t *testing.T) { hangSyncs(t, c.replicas, c.hangs, c.acks, durable, file) })
-			})
-		}
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) { hangSyncs(t, c.replicas, c.hangs, c.acks) })
+		})
 	}
 }
 
-func hangSyncs(t *testing.T, replicas []int32, hangs int32, acks kgo.Acks, durable, file string) {
+func hangSyncs(t *testing.T, replicas []int32, hangs int32, acks kgo.Acks) {
 	z := simulator.NewHostZooKeeper(t, simulator.NewHost())
 	z.Start()
 	defer z.Stop()
@@ -44,7 +46,7 @@ func hangSyncs(t *testing.T, replicas []int32, hangs int32, acks kgo.Acks, durab
 	for _, id := range replicas {
 		hosts[id] = z.Host.Neighbour()
 		properties := simulator.MemberProperties(int(id))
-		properties["gracchus.durable"] = durable
+		properties["gracchus.durable"] = "true"
 		brokers[id] = hosts[id].Start(t, properties)
 		defer simulator.Stop(t, brokers[id])
 	}
@@ -56,7 +58,7 @@ func hangSyncs(t *testing.T, replicas []int32, hangs int32, acks kgo.Acks, durab
 
 	resume := make(chan struct{})
 	hang := func(name string) {
-		if strings.Contains(name, file) {
+		if strings.Contains(name, journal.FileName) {
 			<-resume
 		}
 	}
@@ -78,20 +80,43 @@ func hangSyncs(t *testing.T, replicas []int32, hangs int32, acks kgo.Acks, durab
 	}
 }
 
-// If a second power failure took a committed gap, its offsets would be reported as records that are certainly lost.
-func TestFollowersSyncAGap(t *testing.T) {
-	t.Parallel()
+func TestFollowerSyncsOnceForAResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := startGroupSite(t, 3)
-		s.produce(0, 10)
-		s.losePower()
-		for _, n := range s.Nodes {
-			log, _ := n.Broker().Parts().Store.Log(protocol.TopicPartition{Topic: "t"})
-			poll.Until(t, "the gap is committed", func() bool { return log.HighWatermark() > 10 })
-			synctest.Wait()
-			if synced := log.Flusher.SyncedOffset(); synced != log.EndOffset() {
-				t.Errorf("broker %d has synced up to %d, and its gap ends at %d", n.ID, synced, log.EndOffset())
+		const partitions, rounds = 50, 10
+		c := simulator.Start(t, simulator.Brokers(2))
+		wire := c.NewWire()
+		defer wire.Close()
+		if err := simulator.CreateAssignedTopic(wire, "t", slices.Repeat([][]int32{{1, 2}}, partitions), nil); err != nil {
+			t.Fatal(err)
+		}
+		var syncs atomic.Int64
+		c.Nodes[1].BeforeCall = func(_ *vfstest.Mem, call vfstest.Call) {
+			if call.Op == vfstest.OpSync && strings.HasSuffix(call.Name, journal.FileName) {
+				syncs.Add(1)
 			}
+			runtime.Gosched() // the journal gets every chance to begin early
+		}
+		c.StopBroker(2)
+		c.StartBroker(2)
+		client := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ManualFlushing())
+		produceToAll := func() {
+			for p := range int32(partitions) {
+				client.Produce(t.Context(), &kgo.Record{Topic: "t", Partition: p}, nil)
+			}
+			time.Sleep(time.Second)
+			if err := client.Flush(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for range 2 * rounds { // the journal grows
+			produceToAll()
+		}
+		syncs.Store(0)
+		for range rounds {
+			produceToAll()
+		}
+		if got := syncs.Load(); got < rounds || got >= 2*rounds {
+			t.Errorf("the follower has synced %d times for %d requests", got, rounds)
 		}
 	})
 }
