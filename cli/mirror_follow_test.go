@@ -16,11 +16,17 @@ type siteStep struct {
 }
 
 // runOnSites runs commands in two clusters that can reach each other. The old one has the topics orders and audit.
-// SOURCES in a command is the folder with their files.
-func runOnSites(t *testing.T, steps []siteStep) {
+func runOnSites(t *testing.T, steps []siteStep) *sites {
 	s := useMirrorSource(t)
 	s.start(newSite)
 	s.writeSource("new", "bootstrap.servers="+newSite)
+	s.run(steps)
+	return s
+}
+
+// run runs further commands. SOURCES in a command is the folder with the files of the sources.
+func (s *sites) run(steps []siteStep) {
+	t := s.t
 	addresses := map[string]string{"old": oldSite, "new": newSite}
 	for _, step := range steps {
 		line := strings.ReplaceAll(step.line, "SOURCES", s.dir) + " -b " + addresses[step.site]
@@ -57,6 +63,35 @@ func TestMirrorWayBack(t *testing.T) {
 			{"new", "mirror delete old", 0, ""},
 			{"new", "produce orders", exit.Failed, "fenced"},
 			{"new", "config alter topic orders --delete-config gracchus.mirror.state", 0, ""},
+		})
+	})
+}
+
+func TestMirrorFollowsWithoutDiscardingAGap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := runOnSites(t, []siteStep{
+			{"old", "produce orders", 0, ""},
+			{"new", "mirror create old --topics .*", 0, "copies 2 topics"},
+			{"new", "consume orders --from-beginning --max-messages 1", 0, "a"},
+			{"new", "mirror failover old --yes", 0, ""},
+			{"new", "produce orders", 0, ""},
+		})
+		for _, log := range s.brokers[oldSite].Parts().Store.Logs() {
+			if log.Partition().Topic != "orders" && log.Partition().Topic != "audit" {
+				continue
+			}
+			epoch, _ := log.Metadata.LatestEpoch()
+			if err := log.AppendGap(100_000, epoch); err != nil {
+				t.Fatal(err)
+			}
+			log.AdvanceHighWatermark(log.EndOffset())
+		}
+		s.run([]siteStep{
+			{"old", "produce audit", 0, ""},
+			{"old", "mirror create new --topics .*", 0, "run gracchus mirror follow new"},
+			{"old", "mirror follow new --yes", exit.Failed, "audit-0: only this cluster has the offsets 0 to 100000"},
+			{"old", "mirror follow new --topics orders", 0, "copies"},
+			{"old", "mirror follow new --discard --yes", 0, "discarded 1 offset in 1 partition"},
 		})
 	})
 }

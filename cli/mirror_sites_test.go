@@ -21,13 +21,14 @@ const (
 type sites struct {
 	t       *testing.T
 	network *simulator.Host
-	dir     string // the folder of both brokers for the files of sources
+	dir     string                       // the folder of both brokers for the files of sources
+	brokers map[string]*simulator.Broker // by address
 }
 
 // useSites prepares the sites, and starts no broker. The commands begin at newSite.
 func useSites(t *testing.T) *sites {
 	advanceToToday()
-	s := &sites{t: t, network: simulator.NewHost(), dir: t.TempDir()}
+	s := &sites{t: t, network: simulator.NewHost(), dir: t.TempDir(), brokers: map[string]*simulator.Broker{}}
 	useNetwork(t, s.network.Dial)
 	useServers(t, newSite)
 	s.writeSource("old", "bootstrap.servers="+oldSite)
@@ -53,6 +54,7 @@ func (s *sites) start(address string, properties ...string) {
 		all[name] = value
 	}
 	b := s.network.Neighbour().Start(s.t, all)
+	s.brokers[address] = b
 	s.t.Cleanup(func() {
 		if err := b.Stop(context.Background()); err != nil {
 			s.t.Error(err)

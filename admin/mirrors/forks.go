@@ -17,8 +17,12 @@ import (
 type Fork struct {
 	protocol.TopicPartition
 	Offset, End int64  // the first offset that differs, and the log end offset
+	InGaps      int64  // how many of these offsets are in gaps, and so have no record
 	Refusal     string // why a truncation would not make the logs equal; "" if it would
 }
+
+// IsOnlyGap reports whether a truncation at the fork removes nothing but gaps.
+func (f Fork) IsOnlyGap() bool { return f.InGaps > 0 && f.InGaps == f.End-f.Offset }
 
 // OffsetRange is the offsets of a partition from Offset to before End, such as the records that a drill has written. It only borrows
 // the fields of Fork, and leaves Refusal empty.
@@ -68,13 +72,14 @@ func (f *Follow) forkOf(tp protocol.TopicPartition, leaderEpoch int32, replicas 
 			leader = r
 		}
 	}
-	fork := Fork{TopicPartition: tp, Offset: leader.Offset, End: leader.End, Refusal: leader.Refusal}
+	fork := Fork{TopicPartition: tp, Offset: leader.Offset, End: leader.End, InGaps: leader.InGaps, Refusal: leader.Refusal}
 	if leader.Error != "" {
 		return fork, errors.New(leader.Error)
 	}
 	for _, id := range leader.Replicas {
 		switch r, reported := replicas[id]; {
 		case fork.Refusal != "": // already decided
+		case fork.IsOnlyGap(): // no record can have replaced another
 		case !reported && f.Discard:
 			// The user wants to truncate, but this broker has not said how far its replica is compacted.
 			return fork, fmt.Errorf("--discard needs all replicas, and broker %d does not report on its own; "+

@@ -114,7 +114,7 @@ func (f following) checkAndAsk(plan *mirrors.FollowPlan) error {
 func amount(ranges []mirrors.OffsetRange) string {
 	var offsets int64
 	for _, r := range ranges {
-		offsets += r.End - r.Offset
+		offsets += r.End - r.Offset - r.InGaps
 	}
 	return text.Count(offsets, "offset") + " in " + text.Count(len(ranges), "partition")
 }

@@ -10,27 +10,30 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/mirrors"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// resolveForks prints the forks. With --discard, it truncates the logs at their forks and compares them again. It leaves a whole
-// topic alone if any of its logs cannot be truncated. It returns the mirror's new state, and the forks that remain.
+// resolveForks prints the forks. With --discard, it truncates the logs at their forks and compares them again. A topic that differs
+// only by gaps needs no --discard. It leaves a whole topic alone if any of its logs cannot be truncated. It returns the mirror's new
+// state, and the forks that remain.
 func (f following) resolveForks(ctx context.Context, m *mirrors.Mirror, forks []mirrors.Fork) (*mirrors.Mirror, []mirrors.Fork, error) {
-	refused := map[string]bool{} // the topics with a log that cannot be truncated
+	stays := map[string]bool{} // the topics with a log that is not truncated
 	for _, fork := range forks {
-		refused[fork.Topic] = refused[fork.Topic] || fork.Refusal != ""
-		if 0 <= fork.Offset && fork.Offset < fork.End { // Offset is −1 if the fork was not found
+		stays[fork.Topic] = stays[fork.Topic] || fork.Refusal != "" || !f.Discard && !fork.IsOnlyGap()
+		if 0 <= fork.Offset && fork.Offset < fork.End && !fork.IsOnlyGap() { // Offset is −1 if the fork was not found
 			say(f.cmd, "%s: only this cluster has the offsets %d to %d", fork.TopicPartition, fork.Offset, fork.End-1)
 		}
 	}
-	truncations := slices.DeleteFunc(slices.Clone(forks), func(fork mirrors.Fork) bool { return refused[fork.Topic] })
-	unfinished := m.Names(mirrorconfig.Discarding) // only the topics in this state: an earlier command has begun to truncate them
-	if !f.Discard || len(truncations)+len(unfinished) == 0 {
+	truncations := lists.WithoutFunc(forks, func(fork mirrors.Fork) bool { return stays[fork.Topic] })
+	discarded := lists.WithoutFunc(truncations, mirrors.Fork.IsOnlyGap)
+	// The topics in the state Discarding are those that an earlier command has begun to truncate.
+	if len(truncations)+len(m.Names(mirrorconfig.Discarding)) == 0 {
 		return m, forks, nil
 	}
 	// With --yes no question waits for an answer, so the second comparison below is skipped too.
-	if yes, _ := f.cmd.Flags().GetBool("yes"); !yes && len(truncations) > 0 {
-		if err := cmdline.Agree(f.cmd, "Delete %s for good?", amount(truncations)); err != nil {
+	if yes, _ := f.cmd.Flags().GetBool("yes"); !yes && len(discarded) > 0 {
+		if err := cmdline.Agree(f.cmd, "Delete %s for good?", amount(discarded)); err != nil {
 			return m, forks, nil // the user has not agreed, so the caller reports the forks that remain
 		}
 		// The logs may have grown while the question waited. The command must delete only what the user has agreed to.
@@ -48,8 +51,8 @@ func (f following) resolveForks(ctx context.Context, m *mirrors.Mirror, forks []
 	if err := f.FinishTruncation(ctx, m.Names()); err != nil {
 		return nil, nil, err
 	}
-	if len(truncations) > 0 {
-		say(f.cmd, "discarded %s", amount(truncations))
+	if len(discarded) > 0 {
+		say(f.cmd, "discarded %s", amount(discarded))
 	}
 	sayRewound(f.cmd, f.Rewound())
 	return f.Compare(ctx, m.Names())

@@ -91,6 +91,9 @@ func FindForks(ctx context.Context, from source.Config, led []replica.Leadership
 	}
 	brokers.Wait()
 	for _, s := range all {
+		if gaps, err := s.log.Gaps(s.Offset); err == nil { // otherwise all offsets count as records
+			s.InGaps = gaps.Count(s.Offset, s.End)
+		}
 		forks = append(forks, s.Fork)
 	}
 	return forks

@@ -33,6 +33,7 @@ type Fork struct {
 	Replicas    []int32 `json:"replicas"`
 	Offset      int64   `json:"offset"`            // the source lacks the records from here to End; −1 if that is unknown
 	End         int64   `json:"end"`               // the end of the log in this cluster
+	InGaps      int64   `json:"inGaps,omitempty"`  // how many offsets from Offset to End are in gaps
 	Error       string  `json:"error,omitempty"`   // why the search for Offset has failed
 	Refusal     string  `json:"refusal,omitempty"` // why a truncation would not make the logs equal
 }
