@@ -49,6 +49,7 @@ jobs:
           - logins
           - switch
           - kafka-tests
+          - programs
           - service
           - release
           - kubernetes

@@ -8,8 +8,9 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// pinnedModules get no proposals of updates. They run only in tests, and need the libraries of an old Kubernetes.
-var pinnedModules = []string{"/scripts/tools/argo-sync", "/scripts/tools/network-policy"}
+// pinnedModules get no proposals of updates. They run only in tests. The tools need the libraries of an old Kubernetes, and
+// goka runs with those that its release names.
+var pinnedModules = []string{"/compat-tests/programs/testdata/goka", "/scripts/tools/argo-sync", "/scripts/tools/network-policy"}
 
 // TestUpdatesCoverAllModules fails for a Go module whose libraries nobody watches.
 func TestUpdatesCoverAllModules(t *testing.T) {

@@ -101,7 +101,7 @@ func TestGateHasItsSmokeTests(t *testing.T) {
 }
 
 func TestGateAndRestRunEachTestOnce(t *testing.T) {
-	onlyInTortures := regexp.MustCompile(
+	onlyInTortures := regexp.MustCompile(`^programs |` +
 		` Test(Mixed|Mirror|TieredReplacement|OlderKafka|FalseAlarms|EvictionSetups|EveryLogin|RecordLogins|Kubernetes|Podman|SmallestMemory)`)
 	gate, rest, all := runsOf(t, ""), runsOf(t, "rest"), runsOf(t, "all")
 	for _, test := range compatTests(t) {

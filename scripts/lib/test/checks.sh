@@ -51,6 +51,21 @@ check_testcontainers() {
   return "$status"
 }
 
+# check_kafkajs checks the types of the program that uses KafkaJS, and runs oxlint on it.
+check_kafkajs() {
+  local status=0 sources=compat-tests/programs/testdata/kafkajs copy=$work/kafkajs linters libraries
+  if ! { linters=$("$scripts/fetch" testcontainers-node) && libraries=$("$scripts/fetch" kafkajs); }; then
+    not_tested "the linters on the program that uses KafkaJS" "this machine cannot get its libraries"
+    return
+  fi
+  cp -r "$sources" "$copy"
+  ln -s "$libraries/node_modules" "$copy"
+  local PATH=$linters/bin:$linters/node_modules/.bin:$PATH
+  check tsc tsc --project "$copy" || status=1
+  check oxlint oxlint --deny-warnings "$sources" || status=1
+  return "$status"
+}
+
 # shell_scripts lists the files that end in .sh, or whose first line says that they are for sh or bash.
 shell_scripts() {
   local file first
@@ -93,6 +108,7 @@ check_files() {
   check gofmt check_format || status=1
   check_python || status=1
   check_testcontainers || status=1
+  check_kafkajs || status=1
   check templ check_templates || status=1
   if (need_command shellcheck shellcheck); then
     shell_scripts | check shellcheck xargs -0 shellcheck -x || status=1

@@ -140,7 +140,7 @@ stress_tests() {
     return
   fi
   skip="^compat-tests(/cluster)? ($limit_tests|$torture_tests|TestTransactions|TestTenThousandPartitions)\$|^compat-tests/hostile "
-  skip+="|^compat-tests/[a-z]+ (TestKubernetes|TestPodman)|^compat-tests/kafkatests TestKafka\$"
+  skip+="|^compat-tests/[a-z]+ (TestKubernetes|TestPodman)|^compat-tests/kafkatests TestKafka\$|^compat-tests/programs "
   export GOFLAGS=$compat_flags
   go -C compat-tests build -o "$work/stress" ./stress || return
   "$work/stress" -skip "$skip" -passes "$results/passed" -limit 165s >>"$work/failures"
