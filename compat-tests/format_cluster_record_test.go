@@ -26,7 +26,6 @@ const (
 
 func recordClusterFormat(t *testing.T, format int, killed bool) {
 	c := newStoredCluster(t, t.TempDir(), killed)
-	c.overrides = []string{"gracchus.durable=false"} // otherwise a power failure would leave no gap
 	c.start(1, 2, 3, 4)
 	c.recordHoles()
 	c.recordUncleanElections()

@@ -53,7 +53,6 @@ func TestConsumerGroupCommand(t *testing.T) {
 	for i, b := range brokers {
 		dumped[i] = dumpOffsets(t, tools, b)
 	}
-	removeSyncMarks(dumped[1], dumped[0])
 	compareLines(t, "the dump of __consumer_offsets", dumped[1], dumped[0])
 	t.Logf("%d lines of dumps, as\n\t%s", len(dumped[0]), strings.Join(dumped[0][:20], "\n\t"))
 }

@@ -92,26 +92,6 @@ func dump(tools *tools, file string) []string {
 	return lines
 }
 
-var (
-	syncMark  = regexp.MustCompile(`^baseOffset: .* baseSequence: 1 lastSequence: \d+ producerId: -1 `)
-	sequences = regexp.MustCompile(` (baseSequence|lastSequence|sequence): -?\d+`)
-)
-
-// removeSyncMarks removes the sequence numbers of the batches that have record.SyncSequence, and those in the same lines of Kafka's
-// dump. docs/reference/differences.md lists this difference.
-func removeSyncMarks(ours, kafkas []string) {
-	isMarked := false
-	for i := range min(len(ours), len(kafkas)) {
-		if !strings.HasPrefix(ours[i], "|") { // the lines of records follow that of their batch
-			isMarked = syncMark.MatchString(ours[i])
-		}
-		if isMarked {
-			ours[i] = sequences.ReplaceAllString(ours[i], "")
-			kafkas[i] = sequences.ReplaceAllString(kafkas[i], "")
-		}
-	}
-}
-
 // compareFiles compares the logs, producer snapshots, and transaction indexes of the script's
 // topic and of the first partitions of the internal topics.
 func compareFiles(t *testing.T, tools *tools, brokers [2]*harness.Broker) {
@@ -151,9 +131,6 @@ func compareFiles(t *testing.T, tools *tools, brokers [2]*harness.Broker) {
 				t.Fatal(err)
 			}
 			dumped[i] = dump(tools, file)
-		}
-		if strings.HasPrefix(name, "__") {
-			removeSyncMarks(dumped[1], dumped[0])
 		}
 		compareLines(t, name, dumped[1], dumped[0])
 		if filepath.Ext(name) == ".txnindex" && !bytes.Equal(raw[0], raw[1]) {

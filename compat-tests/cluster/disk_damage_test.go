@@ -39,6 +39,18 @@ func simulateReboot(t *testing.T, m *harness.Member) {
 	}
 }
 
+// recallHugeOffsets lets a stopped broker remember that partition 0 of each topic had more than 2³² committed offsets. Its gaps will
+// reach beyond those.
+func recallHugeOffsets(t *testing.T, m *harness.Member, topics ...string) {
+	t.Helper()
+	checkpoint := fmt.Sprintf("0\n%d\n", len(topics))
+	for _, topic := range topics {
+		checkpoint += fmt.Sprintf("%s 0 %d\n", topic, 5_000_000_000)
+	}
+	path := filepath.Join(m.Options.Dirs[0], "replication-offset-checkpoint")
+	require(t, "write the checkpoint", os.WriteFile(path, []byte(checkpoint), 0o600))
+}
+
 // shorten leaves only the first part of a log's bytes, from 0 to 1. The cut may be inside a batch.
 func shorten(t *testing.T, log string, part float64) {
 	t.Helper()

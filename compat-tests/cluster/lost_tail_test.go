@@ -32,10 +32,7 @@ func TestLostTail(t *testing.T) {
 		leader, follower := w.cluster.Member(2), w.cluster.Member(3)
 		w.write("old", 0, 60)
 		follower.Terminate(time.Minute)
-		for range 2 { // each leader epoch that the follower misses makes the gap larger
-			leader.Terminate(time.Minute)
-			leader.Start()
-		}
+		recallHugeOffsets(t, follower, producerFirst, readersFirst)
 		w.write("old", 60, 100)
 		w.check(func() {
 			leader.Terminate(time.Minute)

@@ -49,10 +49,7 @@ func TestMixedGaps(t *testing.T) {
 
 	t.Log("an unclean election causes large gaps")
 	second.Terminate(time.Minute)
-	for range 4 { // each leader epoch that the other replica misses makes the gap larger
-		first.Terminate(time.Minute)
-		first.Start()
-	}
+	recallHugeOffsets(t, second, gapTopics...)
 	writeEach(t, c, "plain", 0, "lost")
 	first.Terminate(time.Minute)
 	second.Start()
@@ -69,9 +66,6 @@ func TestMixedGaps(t *testing.T) {
 
 	t.Log("it opens the logs that Gracchus has written, and recovers all segments")
 	require(t, "remove the recovery points", os.RemoveAll(filepath.Join(second.Options.Dirs[0], "recovery-point-offset-checkpoint")))
-	if len(glob(t, second.Options.Dirs[0], "gracchus-offset-limits")) == 0 {
-		t.Fatal("the test needs a log directory with the file of offset limits")
-	}
 	second.Replace()
 	second.Start()
 	w.awaitInSync()

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"os"
 	"slices"
 	"testing"
 
@@ -175,10 +176,11 @@ func (w *tieredMixed) electUncleanly(comeBack func()) {
 	h.awaitLeader(steadyBroker)
 	h.records = h.records[:lastUploaded+1]
 	comeBack()
-	// The checks need a record at the end of the log. So wait for the gap, and for the empty batch that settles it.
+	// Kafka shows empty batches at the end of a log, and the checks need a record there.
 	upTo(tieredPatience).Until(w.t, "the gap is settled", func() bool {
-		skipped := listOffset(w.t, h.client, h.topic, 0, latestOffset).offset - (lastUploaded + 1)
-		return skipped%record.GuessedGapOffsets == 1
+		segments := glob(w.t, replicaDir(w.cluster.Member(steadyBroker), h.topic, 0), "*.log")
+		last, _ := os.ReadFile(segments[len(segments)-1]) // it may have been replaced meanwhile
+		return len(last) >= record.HeaderSize && record.Batch(last[len(last)-record.HeaderSize:]).IsSettlement()
 	})
 	h.fill()
 	h.check()
