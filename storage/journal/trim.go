@@ -9,8 +9,10 @@ import (
 )
 
 const (
-	// trimWorkers is how many logs a trim syncs at a time. The file system combines the syncs that wait together.
+	// trimWorkers is the most logs that a trim syncs at a time. The file system combines the syncs that wait together.
 	trimWorkers = 32
+	// maxTrimPause is the longest pause between the syncs of a trim.
+	maxTrimPause = time.Millisecond
 	// maxTrimInterval applies to a journal that fills slowly.
 	maxTrimInterval = 5 * time.Minute
 )
@@ -61,7 +63,7 @@ func (j *Journal) trimSoon() {
 	t.running = true
 	t.lastBegun = time.Now()
 	j.tasks.Go(func() {
-		if err := j.SyncLogs(slices.Collect(maps.Keys(logs))); err != nil {
+		if err := j.syncPaced(slices.Collect(maps.Keys(logs))); err != nil {
 			return
 		}
 		j.mu.Lock()
@@ -70,6 +72,34 @@ func (j *Journal) trimSoon() {
 		t.running = false
 		j.commitSoon() // even without entries, to free the room
 	})
+}
+
+// syncPaced is SyncLogs for a trim. Its syncs delay those of the journal, for which producers wait. So it syncs only as many logs at
+// a time as it must.
+func (j *Journal) syncPaced(logs []Log) error {
+	for done, width := 0, 1; done < len(logs); {
+		next := min(done+width, len(logs))
+		begun := time.Now()
+		if err := j.SyncLogs(logs[done:next]); err != nil {
+			return err
+		}
+		done = next
+		if j.trimIsLate(float64(done) / float64(len(logs))) {
+			width = min(2*width, trimWorkers)
+		} else {
+			width = max(width/2, 1)
+			// A goroutine in short system calls keeps its processor, so only a pause lets that one poll the network.
+			time.Sleep(min(time.Since(begun), maxTrimPause))
+		}
+	}
+	return nil
+}
+
+// trimIsLate compares the done part of a trim with its plan: to begin when half of the ring is in use, and to end at three quarters.
+func (j *Journal) trimIsLate(done float64) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return float64(j.trims.untrimmedBytes()) > float64(j.ring.capacity)*(2+done)/4
 }
 
 // SyncLogs syncs many logs, and waits for that. After an error, the journal has failed or is stopped.
