@@ -138,3 +138,23 @@ func TestLogThatHasBecomeDurable(t *testing.T) {
 		})
 	}
 }
+
+// A follower does not sync a gap. Its loss must not look like a certain loss of records.
+func TestLostGapProvesNoLoss(t *testing.T) {
+	mem := vfstest.NewMem()
+	s := loadedWith(t, mem, "1", smallTopic(), "/a")
+	defer stop(t, s)
+	log := mustCreate(t, s, tp("t", 0))
+	fill(t, log, 1)
+	must(t, log.Flusher.Sync(log.EndOffset()))
+	must(t, log.AppendGap(100_000, 7))
+	must(t, log.AppendGap(200_000, 8))
+	log.AdvanceHighWatermark(200_000)
+	must(t, s.Directories[0].checkpoints.update(highWatermarks))
+
+	after := loadedWith(t, mem.Crash(rand.New(firstChoice{})), "2", smallTopic(), "/a")
+	defer stop(t, after)
+	if got := evidenceOf(after, smallTopic()); got != mayHaveLostAny {
+		t.Errorf("the evidence is %+v, want %+v", got, mayHaveLostAny)
+	}
+}

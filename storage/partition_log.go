@@ -64,11 +64,13 @@ func (pl *partitionLog) checkpointOffset(kind checkpointKind) int64 {
 	return start
 }
 
-// durablyCommitted returns the log's committed offset. A follower that catches up may have committed records that are not durable
-// yet. They are left out, or a power failure would seem to have taken acknowledged ones.
+// durablyCommitted returns the log's committed offset, without what would make a power failure seem to have taken acknowledged records.
+// A follower that catches up may have committed records that are not durable yet. A log that is not durable may end in an unsynced gap.
 func (pl *partitionLog) durablyCommitted() int64 {
-	if d := &pl.log.Durability; d.IsOn() {
-		return min(pl.log.CommittedOffset(), d.End())
+	committed := pl.log.CommittedOffset()
+	durable := min(committed, pl.log.Durability.End())
+	if pl.log.Durability.IsOn() {
+		return durable
 	}
-	return pl.log.CommittedOffset()
+	return max(durable, pl.log.TrimNewBlanks(committed))
 }

@@ -75,9 +75,9 @@ func (p *Producers) Expire(now time.Time, expiration time.Duration) {
 // updates the transaction index, too.
 func (p *Producers) update(s *segment, b record.Batch) error {
 	ended := p.state.Append(b)
-	if b.Count() == 0 {
+	if b.IsBlank() {
 		p.unsettledGap.Store(p.state.Gap().Unsettled)
-		p.noteBlanks()
+		p.addBlank(b)
 	}
 	if ended == nil || !ended.Aborted {
 		return nil
@@ -104,5 +104,5 @@ func (p *Producers) reset(offset int64) {
 	p.firstUnstable.Store(noUnstableOffset)
 	p.openSince.Store(noOpenTransaction)
 	p.unsettledGap.Store(false)
-	p.noteBlanks()
+	p.resetBlanks()
 }

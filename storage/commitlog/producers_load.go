@@ -31,7 +31,7 @@ func (p *Producers) load(clean bool) error {
 	// After a crash, the log's recovery runs before this method, and may have built the state already. An unbuilt state ends at 0.
 	builtByRecovery := p.state.EndOffset() == end && end > 0
 	if builtByRecovery {
-		p.noteBlanks()
+		p.resetBlanks()
 		p.updateFirstUnstable()
 	} else if err := p.rebuild(end); err != nil {
 		return err
@@ -99,7 +99,7 @@ func (p *Producers) rebuild(upTo int64) error {
 	if err := p.replay(&p.state, from, upTo); err != nil {
 		return err
 	}
-	p.noteBlanks()
+	p.resetBlanks()
 	p.updateFirstUnstable()
 	return nil
 }

@@ -50,7 +50,7 @@ func (t *Transfer) Finish(commitSwitch func() error) error {
 // append. The old log gets this log's state in exchange, so that the two share no data. The caller holds mu of both logs.
 func (p *Producers) takeOver(old *Producers) {
 	p.state, old.state = old.state, p.state
-	p.noteBlanks()
+	p.resetBlanks()
 	old.successor = p
 	p.greatestHighWatermark = old.greatestHighWatermark
 	// The state from the old log also has producers that the new log has never seen, because their records are deleted. So the new
