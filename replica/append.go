@@ -28,8 +28,8 @@ type AppendResult struct {
 
 // Append appends one batch. Before Produce 3, records is a message set, which is converted to
 // one batch. Append may change records in place and does not keep them. When it returns, the
-// batch is in the log. With acks=1 that of a durable topic is also on the disk, unless req.DefersDiskWait is set. For acks=all, wait
-// with NotifyAt afterwards. A message set without a complete message changes nothing, and its
+// batch is in the log. With acks=1 and a durable topic it is also on the disk, unless req.DefersDiskWait is set. For acks=all,
+// wait with NotifyAt afterwards. A message set without a complete message changes nothing, and its
 // offsets are −1, as in Kafka.
 //
 // Errors wrap kerr.NotLeaderForPartition, KafkaStorageError or UnknownTopicOrPartition,

@@ -198,7 +198,8 @@ func (d *Doubts) save(dir *directory) error {
 		d.mu.Unlock()
 		return nil
 	}
-	content := fileContent{logs: map[protocol.TopicPartition]Evidence{}, notDurable: slices.Collect(maps.Keys(d.notDurable)), directories: len(d.dirs)}
+	content := fileContent{logs: map[protocol.TopicPartition]Evidence{}, directories: len(d.dirs)}
+	content.notDurable = slices.Collect(maps.Keys(d.notDurable))
 	if d.keepsTraces {
 		content.mayLackDisk = d.missing.mayLackDisk
 		for tp := range d.missing.limits {

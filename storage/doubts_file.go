@@ -113,8 +113,8 @@ func (f *doubtsFile) read(dir *directory, fileID func(string) (string, error), d
 	}
 	otherBoot := !sameLock && f.ownLockID != "" && saved.Lock != ""
 	return fileContent{
-		logs: logs, notDurable: partitionsIn(saved.NotDurable), sameBoot: sameBoot, directories: saved.Directories, mayLackDisk: saved.MayLackDisk,
-		showsRebootOfOldFormat: otherBoot && saved.Directories == 0,
+		logs: logs, notDurable: partitionsIn(saved.NotDurable), sameBoot: sameBoot, directories: saved.Directories,
+		mayLackDisk: saved.MayLackDisk, showsRebootOfOldFormat: otherBoot && saved.Directories == 0,
 	}, nil
 }
 

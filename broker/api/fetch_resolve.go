@@ -96,7 +96,7 @@ func optionalEpoch(epoch int32) int32 {
 	return max(epoch, replica.NoEpoch)
 }
 
-// stumblesOverGaps reports whether the client must not get the empty batches that fill a gap in the log. These clients are:
+// stumblesOverGaps reports whether the client must not get the empty batches that fill a gap in the log, for one of these reasons:
 //
 //   - The old message formats have no empty batch. librdkafka takes the padding that replaces it for a message that is too large.
 //   - kafka-go 0.4 goes back to offset 1 if a response has only an empty batch. It uses version 10 without a session.

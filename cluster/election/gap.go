@@ -46,8 +46,8 @@ type Gap struct {
 // UnknownTraffic is for Gap.Narrow.
 const UnknownTraffic = -1
 
-// Narrow lowers a guess. traffic is an estimate of the offsets that the partition has got after From, or UnknownTraffic. bound is the highest
-// of the replicas' replicastatus.OffsetBounds, or replicastatus.NoLimit.
+// Narrow lowers a guess. traffic is an estimate of the offsets that the partition has got after From, or UnknownTraffic. bound is the
+// highest of the replicas' replicastatus.OffsetBounds, or replicastatus.NoLimit.
 func (g Gap) Narrow(traffic float64, bound int64) Gap {
 	lost := max(traffic, float64(g.Committed-g.From))
 	// A power failure takes only recent records, so a log of which nothing is left was young.

@@ -9,9 +9,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// Gaps returns the gaps of AppendGap that end after the offset from. A record.Settlement counts as a gap if it follows one directly, or ends
-// the log. Gaps misses those that compaction has dropped, or that are only in tiered storage. A gap begins a leader epoch, so Gaps reads
-// about one header for each epoch from that offset on. Errors are those of Reader.Read.
+// Gaps returns the gaps of AppendGap that end after the offset from. A record.Settlement counts as a gap if it follows one directly,
+// or ends the log. Gaps misses those that compaction has dropped, or that are only in tiered storage. A gap begins a leader epoch, so
+// Gaps reads about one header for each epoch from that offset on. Errors are those of Reader.Read.
 func (l *Log) Gaps(from int64) (gaps record.Gaps, err error) {
 	epochs, end := l.Metadata.epochsAndEnd()
 	from = max(from, l.StartOffset())
