@@ -62,6 +62,15 @@ func (l Logs) Gaps(ctx context.Context, client *kgo.Client) TopicGaps {
 	return listGaps(ctx, client, long)
 }
 
+// AllGaps is Gaps for logs of any length.
+func (l Logs) AllGaps(ctx context.Context, client *kgo.Client) TopicGaps {
+	topics := map[string]bool{}
+	for topic := range l.Ends {
+		topics[topic] = true
+	}
+	return listGaps(ctx, client, topics)
+}
+
 // leaveOutGaps takes the gaps of the logs out of the lags. To save requests, it asks only about topics with a large lag.
 func leaveOutGaps(ctx context.Context, client *kgo.Client, lags []GroupLag) {
 	lagging := map[string]bool{}

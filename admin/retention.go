@@ -18,6 +18,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/protocol/report/replicastatus"
 )
 
 // Retention deletes records whether or not a queue or a consumer group has read them. This file collects what is needed to warn of
@@ -37,6 +39,7 @@ type topicRetention struct {
 
 	// firstYoung has each partition's first offset that is younger than half of retention.ms. It is negative if all are older.
 	firstYoung map[int32]int64
+	gaps       map[int32]record.Gaps
 	ageErr     error
 
 	sizes     map[int32]int64
@@ -73,7 +76,7 @@ func (t *topicRetention) of(partition int32, firstUnread, end int64, addUnknown 
 		if young >= 0 {
 			end = min(young, end)
 		}
-		r.Old = max(end-firstUnread, 0)
+		r.Old = t.gaps[partition].Between(firstUnread, end)
 	} else if r.Time >= 0 {
 		addUnknown("the age of the records", whyUndescribed(t.ageErr))
 	}
@@ -136,13 +139,28 @@ func (f retentionFacts) readAges(ctx context.Context, client *kgo.Client) {
 		requests.Go(func() {
 			cutoff := time.Now().Add(-limit / 2)
 			young, err := ListOffsets(ctx, client, partitions, max(cutoff.UnixMilli(), 0), ReadUncommitted)
+			gaps := listGaps(ctx, client, topicsThatMayHaveGaps(young))
 			for name := range partitions {
 				f[name].firstYoung = young[name]
+				f[name].gaps = gaps[name]
 				f[name].ageErr = err
 			}
 		})
 	}
 	requests.Wait()
+}
+
+// topicsThatMayHaveGaps returns the topics with an offset that is high enough to ask for their gaps.
+func topicsThatMayHaveGaps(offsets map[string]map[int32]int64) map[string]bool {
+	topics := map[string]bool{}
+	for name, ofTopic := range offsets {
+		for _, offset := range ofTopic {
+			if offset >= replicastatus.AskForGapsAt {
+				topics[name] = true
+			}
+		}
+	}
+	return topics
 }
 
 // readSizes takes the size of the largest replica of each partition that retention.bytes limits.

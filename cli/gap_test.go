@@ -208,6 +208,11 @@ func TestLogDoesNotEndInAGap(t *testing.T) {
 		if report := run(t, "", "doctor", "--json").out; strings.Contains(report, "offset-beyond-end") {
 			t.Errorf("doctor reports %s", report)
 		}
+		if got := succeed(t, "", "consume", "t", "--group", "readers", "--exit").out; got != "" {
+			t.Errorf("the group reads %q again", got)
+		}
+		back := succeed(t, "", "group", "reset-offsets", "readers", "--topic", "t", "--shift-by=-1", "--json").out
+		wantParts(t, back, `"newOffset": 1,`)
 
 		succeed(t, "d\n", "produce", "t")
 		if got := succeed(t, "", "consume", "t", "--group", "readers", "--max-messages", "1").out; got != "d\n" {
@@ -238,4 +243,35 @@ func fetchAt(t *testing.T, c *simulator.Cluster, offset int64, wait time.Duratio
 		t.Fatal(err)
 	}
 	return resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+}
+
+// The group has read all that there was.
+func TestGapCausesNoWarningAboutRetention(t *testing.T) {
+	for name, afterGap := range map[string]func(*testing.T){
+		"a young record follows it": func(t *testing.T) { succeed(t, "b\n", "produce", "t") },
+		"retention deletes it": func(t *testing.T) {
+			succeed(t, "", "config", "alter", "topic", "t", "--add-config", "retention.ms=1000")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := useBroker(t, "log.retention.check.interval.ms=10000")
+				succeed(t, "", "topic", "create", "t", "--partitions", "1", "--config", "gracchus.durable=false")
+				if err := simulator.NewTxnClient(c, "till", "").Init(); err != nil { // so a settlement follows the gap
+					t.Fatal(err)
+				}
+				succeed(t, "a\n", "produce", "t")
+				succeed(t, "", "group", "reset-offsets", "readers", "--topic", "t", "--to-latest", "--execute")
+				losePower(t, c)
+				afterGap(t)
+				time.Sleep(time.Minute)
+				report := run(t, "", "doctor", "--json").out
+				for _, check := range []string{"group-near-retention", "group-lost-records"} {
+					if strings.Contains(report, check) {
+						t.Errorf("doctor reports %s", check)
+					}
+				}
+			})
+		})
+	}
 }

@@ -56,7 +56,12 @@ func Plan(
 			return nil, nil, err
 		}
 	}
-	allGaps := logs.Gaps(ctx, client)
+	var allGaps admin.TopicGaps
+	if target.Shift == nil {
+		allGaps = logs.Gaps(ctx, client)
+	} else { // the present offset may be in a gap that the end does not show
+		allGaps = logs.AllGaps(ctx, client)
+	}
 	plan = []Offset{}
 	for _, tp := range logs.Partitions() {
 		isWanted := len(wanted[tp.Topic]) == 0 || wanted.Lookup(tp.Topic, tp.Partition)

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/admin/records"
@@ -57,13 +58,42 @@ func (m *member) spans(ctx context.Context, next map[topicPartition]int64) (span
 		case offset == startAtEnd: // never with --exit
 			spans = append(spans, tp.span(end.Offset, records.Follow))
 		case offset > end.Offset && !m.flags.readsCommitted():
-			// The topic was created again. With read_committed, end is only the last stable offset, so a higher position proves nothing.
-			spans = append(spans, tp.span(oldestOffset, end.Offset))
+			// With read_committed, end is only the last stable offset, so a higher position proves nothing.
+			start, startErr := m.startBeyondEnd(ctx, tp, offset)
+			if startErr != nil {
+				err = explain.For(startErr, "", "partition %d of topic %s", tp.partition, tp.topic)
+				continue
+			}
+			spans = append(spans, tp.span(start, end.Offset))
 		default:
 			spans = append(spans, tp.span(offset, end.Offset))
 		}
 	}
 	return spans, err
+}
+
+// startBeyondEnd returns where to go on from a position beyond the end that consumers see. In a gap the position stays. Otherwise the
+// topic was created again.
+func (m *member) startBeyondEnd(ctx context.Context, tp topicPartition, position int64) (int64, error) {
+	const anyReplica = -2 // such a request gets the end of the whole log
+	p := kmsg.NewListOffsetsRequestTopicPartition()
+	p.Partition = tp.partition
+	p.Timestamp = -1
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.ReplicaID = anyReplica
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: tp.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
+	resp, err := req.RequestWith(ctx, m.reader.Client)
+	if err != nil {
+		return 0, err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return 0, kerr.LeaderNotAvailable
+	}
+	logEnd := resp.Topics[0].Partitions[0]
+	if position > logEnd.Offset {
+		position = oldestOffset
+	}
+	return position, kerr.ErrorForCode(logEnd.ErrorCode)
 }
 
 // needsEnd reports whether a read from this position needs the partition's end offset: to begin there, or to stop there.

@@ -29,7 +29,7 @@ func (r *Retention) RecordsEnd(offset int64) int64 {
 		if err != nil || header == nil {
 			break
 		}
-		if !header.IsControl() && !header.IsGap() {
+		if !header.IsControl() && !header.IsBlank() {
 			return offset
 		}
 		offset = header.BaseOffset()
