@@ -89,6 +89,7 @@ func TestMirrorFollowsWithoutDiscardingAGap(t *testing.T) {
 		s.run([]siteStep{
 			{"old", "produce audit", 0, ""},
 			{"old", "mirror create new --topics .*", 0, "run gracchus mirror follow new"},
+			{"old", "mirror follow new --yes", exit.Failed, "removed the gap of 1 partition"},
 			{"old", "mirror follow new --yes", exit.Failed, "audit-0: only this cluster has the offsets 0 to 100000"},
 			{"old", "mirror follow new --topics orders", 0, "copies"},
 			{"old", "mirror follow new --discard --yes", 0, "discarded 1 offset in 1 partition"},

@@ -54,6 +54,9 @@ func (f following) resolveForks(ctx context.Context, m *mirrors.Mirror, forks []
 	if len(discarded) > 0 {
 		say(f.cmd, "discarded %s", amount(discarded))
 	}
+	if gaps := lists.Filter(truncations, mirrors.Fork.IsOnlyGap); len(gaps) > 0 {
+		warn(f.cmd, "removed the gap of "+text.Count(len(gaps), "partition")+"; restart consumers without a group that have read lost records")
+	}
 	sayRewound(f.cmd, f.Rewound())
 	return f.Compare(ctx, m.Names())
 }
