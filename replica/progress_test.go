@@ -154,6 +154,8 @@ func TestHighWatermarkWaitsForTheDisk(t *testing.T) {
 	w := newWorld(t)
 	w.configure("t", func(c *config.Topic) { c.FlushMessages = 1 })
 	p := w.leads(t0, 0, self, 2)
+	w.faults.Hang(syncsJournal)
+	defer w.faults.Resume()
 	if _, err := p.Append(batch(t, 1000, 4), produceAll()); err != nil {
 		t.Fatal(err)
 	}

@@ -51,6 +51,9 @@ func (c *cluster) losePower() {
 	for _, n := range c.Nodes {
 		n.Start()
 	}
+	poll.Every(100*time.Millisecond).Until(c, "the brokers run", func() bool {
+		return !slices.ContainsFunc(c.Nodes, func(n *simulator.Node) bool { return n.Broker() == nil })
+	})
 }
 
 // end waits until partition 0 of a topic has a leader, and returns its end offset.
