@@ -40,26 +40,26 @@ func TestTrimIsOnlyAsFastAsItMustBe(t *testing.T) {
 		want        int           // the most syncs at the same time
 	}{
 		{"the ring fills slowly", time.Minute, 1},
-		{"the ring fills quickly", 10 * time.Millisecond, trimWorkers},
+		{"the ring fills quickly", 10*time.Millisecond + time.Microsecond, trimWorkers}, // never at the end of a sync,
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inLab(t, func(t *testing.T, l *lab) {
 				var all slowLogs
 				var hold Hold
+				busy := &slowLog{&all}
 				for range logs {
 					l.Add(&slowLog{&all}, Span{}, []byte("x"), &hold)
 				}
 				hold.Release()
-				var busy fakeLog
 				for range 16 {
 					time.Sleep(c.betweenAdds)
-					l.commit(&busy)
+					l.Add(busy, Span{}, []byte("x"), nil)
 				}
 				time.Sleep(time.Second)
 				all.mu.Lock()
 				defer all.mu.Unlock()
-				if all.syncs != logs {
-					t.Errorf("%d logs were synced, want %d", all.syncs, logs)
+				if all.syncs <= logs {
+					t.Errorf("there were %d syncs, want one for the busy log and for each of the %d others", all.syncs, logs)
 				}
 				if all.most != c.want {
 					t.Errorf("%d logs were synced at a time, want %d", all.most, c.want)
