@@ -132,6 +132,22 @@ func (e *PartitionError) Unwrap() error { return e.Err }
 func ListOffsets(ctx context.Context, from kmsg.Requestor, partitions map[string][]int32, timestamp int64, isolation int8) (Offsets, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.IsolationLevel = isolation
+	return listOffsets(ctx, from, req, partitions, timestamp)
+}
+
+// ListLogEnds is like ListOffsets, but returns the ends of the whole logs. Those include uncommitted records, and a gap that no record
+// follows.
+func ListLogEnds(ctx context.Context, from kmsg.Requestor, partitions map[string][]int32) (Offsets, error) {
+	const debuggingConsumer = -2
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.ReplicaID = debuggingConsumer
+	return listOffsets(ctx, from, req, partitions, Latest)
+}
+
+// listOffsets adds the partitions to req, and sends it.
+func listOffsets(
+	ctx context.Context, from kmsg.Requestor, req *kmsg.ListOffsetsRequest, partitions map[string][]int32, timestamp int64,
+) (Offsets, error) {
 	for topic, numbers := range partitions {
 		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
 		for _, n := range numbers {

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/admin/records"
 )
@@ -75,25 +75,15 @@ func (m *member) spans(ctx context.Context, next map[topicPartition]int64) (span
 // startBeyondEnd returns where to go on from a position beyond the end that consumers see. In a gap the position stays. Otherwise the
 // topic was created again.
 func (m *member) startBeyondEnd(ctx context.Context, tp topicPartition, position int64) (int64, error) {
-	const anyReplica = -2 // such a request gets the end of the whole log
-	p := kmsg.NewListOffsetsRequestTopicPartition()
-	p.Partition = tp.partition
-	p.Timestamp = -1
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = anyReplica
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: tp.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
-	resp, err := req.RequestWith(ctx, m.reader.Client)
-	if err != nil {
-		return 0, err
+	ends, err := admin.ListLogEnds(ctx, m.reader.Client, map[string][]int32{tp.topic: {tp.partition}})
+	end, found := ends[tp.topic][tp.partition]
+	if !found {
+		return 0, cmp.Or[error](err, kerr.LeaderNotAvailable)
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return 0, kerr.LeaderNotAvailable
+	if position > end {
+		return oldestOffset, nil
 	}
-	logEnd := resp.Topics[0].Partitions[0]
-	if position > logEnd.Offset {
-		position = oldestOffset
-	}
-	return position, kerr.ErrorForCode(logEnd.ErrorCode)
+	return position, nil
 }
 
 // needsEnd reports whether a read from this position needs the partition's end offset: to begin there, or to stop there.
