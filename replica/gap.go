@@ -132,7 +132,11 @@ func (e *elections) leadAll(ctx context.Context, accepted []acceptance) {
 	for i := range accepted {
 		accepted[i].remedy = e.shared.remedyFor(accepted[i].role.log)
 	}
-	if err := e.shared.recordLossesOf(ctx, accepted); err != nil {
+	err := e.shared.narrowGuesses(ctx, accepted)
+	if err == nil {
+		err = e.shared.recordLossesOf(ctx, accepted)
+	}
+	if err != nil {
 		if ctx.Err() == nil && e.errorLogLimit.Allow() {
 			e.logger.Error("cannot record that partitions may have lost records; they get a leader when that succeeds", "err", err)
 		}
@@ -145,28 +149,20 @@ func (e *elections) leadAll(ctx context.Context, accepted []acceptance) {
 	}
 }
 
-// recordLossesOf is step 1, and first narrows the guesses in accepted. For a gap that is appended later, it only raises the limit of the
-// log's doubt, which remembers the gap's end.
+// recordLossesOf is step 1. For a gap that is appended later, it only raises the limit of the log's doubt, which
+// remembers the gap's end.
 func (s *shared) recordLossesOf(ctx context.Context, accepted []acceptance) error {
 	var losses []replicastatus.Loss
 	var mirrored []acceptance
 	limits := map[protocol.TopicPartition]int64{}
 	now := time.Now()
-	guesser := s.newGuesser()
-	for i := range accepted {
-		a := &accepted[i]
-		if a.remedy != appendLater {
-			var err error
-			if a.gap, err = guesser.narrow(ctx, a.gap, a.role); err != nil {
-				return err
-			}
-		}
+	for _, a := range accepted {
 		switch {
 		case !a.gap.Exists():
 		case a.remedy == appendNow:
 			losses = append(losses, a.loss(now))
 		case a.remedy == copyAgain:
-			mirrored = append(mirrored, *a)
+			mirrored = append(mirrored, a)
 		case a.gap.IsGuess: // no replica knew the gap's end, so it is guessed later, from the end of the remote records
 			limits[a.partition.tp] = replicastatus.NoLimit
 		default:

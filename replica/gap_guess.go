@@ -25,6 +25,20 @@ func (s *shared) newGuesser() guesser {
 	return guesser{shared: s, bounds: map[int32]*replicastatus.OffsetBounds{}}
 }
 
+// narrowGuesses narrows the gaps of the elections. A gap that is appended later is narrowed then.
+func (s *shared) narrowGuesses(ctx context.Context, accepted []acceptance) (err error) {
+	guesser := s.newGuesser()
+	for i, a := range accepted {
+		if a.remedy == appendLater {
+			continue
+		}
+		if accepted[i].gap, err = guesser.narrow(ctx, a.gap, a.role); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // narrow returns the gap to append. r has this broker's log, which need not be the leader's.
 func (g guesser) narrow(ctx context.Context, gap election.Gap, r *role) (election.Gap, error) {
 	if !gap.IsGuess {

@@ -83,7 +83,8 @@ func (r *Replicas) writeForCluster(w *metrics.Writer, rows []row, noLeader []lea
 			w.Int(value(len(p.ISR), len(p.Replicas)), "partition", p.number, "topic", p.topic)
 		}
 	}
-	ofLeader("current_offset", "High watermark of the partition, also after a gap that no record follows.", func(p *row) int64 { return p.log.HighWatermark() })
+	ofLeader("current_offset", "High watermark of the partition, also after a gap that no record follows.",
+		func(p *row) int64 { return p.log.HighWatermark() })
 	ofLeader("oldest_offset", "Start of the partition.", func(p *row) int64 { return p.log.StartOffset() })
 	ofLeader("leader", "Id of the leader.", func(*row) int64 { return int64(r.shared.broker) })
 	ofLeader("leader_is_preferred", "1 if the preferred replica leads.", func(p *row) int64 {

@@ -66,8 +66,10 @@ func (l Leadership) ContinueLog(ctx context.Context, c Continuation) error {
 	if log.MirrorState().ExpectsSource() {
 		a.remedy = copyAgain
 	}
-	accepted := []acceptance{a}
-	if err := p.shared.recordLossesOf(ctx, accepted); err != nil {
+	if a.gap, err = p.shared.newGuesser().narrow(ctx, a.gap, a.role); err != nil {
+		return err
+	}
+	if err := p.shared.recordLossesOf(ctx, []acceptance{a}); err != nil {
 		return err
 	}
 	// setRole keeps appends and role changes out meanwhile. The function returns no new role, so the current one stays.
@@ -79,7 +81,7 @@ func (l Leadership) ContinueLog(ctx context.Context, c Continuation) error {
 		if current.leaderEpoch != a.role.leaderEpoch { // the new election may need a larger gap
 			return nil, fmt.Errorf("%v has a new leader epoch: %w", p.tp, kerr.NotLeaderForPartition)
 		}
-		if err := current.continueLog(c, accepted[0]); err != nil {
+		if err := current.continueLog(c, a); err != nil {
 			return nil, err
 		}
 		p.shared.doubts.clear(log)
