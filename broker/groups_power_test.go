@@ -21,6 +21,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // groupSite is a cluster with the topic t, in which a power failure takes all that is not synced.
@@ -56,15 +57,10 @@ func (s *groupSite) sync(topics ...string) {
 	}
 }
 
-// keepsNothing is a source of randomness with which a crash of a disk keeps nothing that was not synced.
-type keepsNothing struct{}
-
-func (keepsNothing) Uint64() uint64 { return 1 << 32 }
-
 // losePower returns when the group g has a coordinator again, and the topic t a leader.
 func (s *groupSite) losePower() {
 	for _, n := range s.Nodes {
-		n.PowerOff(rand.New(keepsNothing{}))
+		n.PowerOff(rand.New(vfstest.KeepsNothing{}))
 	}
 	for _, n := range s.Nodes {
 		n.Start()

@@ -19,7 +19,7 @@ func TestRolesForThePreviousProcessAreRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := simulator.Start(t, simulator.Brokers(3))
 		n := c.Nodes[2]
-		n.PowerOff(rand.New(keepsNothing{}))
+		n.PowerOff(rand.New(vfstest.KeepsNothing{}))
 		n.Disk = vfstest.NewMem() // the new process cannot close the old session
 		n.Start()
 		time.Sleep(time.Second)

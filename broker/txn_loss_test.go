@@ -98,14 +98,9 @@ func (x *lossyTxns) sync(topics ...string) {
 	}
 }
 
-// unlucky makes a simulated disk lose everything that is not synced.
-type unlucky struct{}
-
-func (unlucky) Uint64() uint64 { return 1 << 20 }
-
 func (x *lossyTxns) losePower() {
 	for _, n := range x.Nodes {
-		n.PowerOff(rand.New(unlucky{}))
+		n.PowerOff(rand.New(vfstest.KeepsNothing{}))
 	}
 	for _, n := range x.Nodes {
 		n.Start()

@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/topic"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // gapEnd is the end of a gap that takes several batches and segments, as after an unclean election.
@@ -188,7 +189,7 @@ func TestLogDoesNotEndInAGap(t *testing.T) {
 		succeed(t, "", "group", "reset-offsets", "readers", "--topic", "t", "--to-latest", "--execute")
 		succeed(t, "", "group", "create-queue", "workers", "--topic", "t")
 		succeed(t, "", "consume", "t", "--queue", "workers", "--max-messages", "3")
-		c.Nodes[0].PowerOff(rand.New(keepsNothing{}))
+		c.Nodes[0].PowerOff(rand.New(vfstest.KeepsNothing{}))
 		c.Nodes[0].Start()
 		time.Sleep(time.Minute)
 
@@ -220,11 +221,6 @@ func TestLogDoesNotEndInAGap(t *testing.T) {
 		}
 	})
 }
-
-// keepsNothing is a source of randomness with which a crash of a disk keeps nothing that was not synced.
-type keepsNothing struct{}
-
-func (keepsNothing) Uint64() uint64 { return 1 << 32 }
 
 func fetchAt(t *testing.T, c *simulator.Cluster, offset int64, wait time.Duration) kmsg.FetchResponseTopicPartition {
 	t.Helper()

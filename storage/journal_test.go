@@ -83,7 +83,7 @@ func (s *durableStore) appendAll(values string) {
 }
 
 // cutPower returns the disk without anything that was not synced.
-func (s *durableStore) cutPower() *vfstest.Mem { return s.mem.Crash(rand.New(firstChoice{})) }
+func (s *durableStore) cutPower() *vfstest.Mem { return s.mem.Crash(rand.New(vfstest.KeepsNothing{})) }
 
 // commit stores the high watermark at the log's end.
 func (s *durableStore) commit() {

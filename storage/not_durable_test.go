@@ -14,11 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
-// firstChoice makes Mem.Crash take the first of its odds, with which nothing survives.
-type firstChoice struct{}
-
-func (firstChoice) Uint64() uint64 { return 1 << 32 }
-
 // loadedWith is loadedAfterBoot with this configuration for all topics.
 func loadedWith(t *testing.T, mem *vfstest.Mem, boot string, topic *config.Topic, dirs ...string) *Store {
 	t.Helper()
@@ -126,7 +121,7 @@ func TestLogThatHasBecomeDurable(t *testing.T) {
 				c.beforeFailure(t, s)
 				time.Sleep(2 * defaultPollInterval)
 
-				after := loadedWith(t, mem.Crash(rand.New(firstChoice{})), "2", durableTopic(), "/a")
+				after := loadedWith(t, mem.Crash(rand.New(vfstest.KeepsNothing{})), "2", durableTopic(), "/a")
 				defer stop(t, after)
 				if got := evidenceOf(after, durableTopic()); got != c.want {
 					t.Errorf("the evidence is %+v, want %+v", got, c.want)
@@ -152,7 +147,7 @@ func TestLostGapProvesNoLoss(t *testing.T) {
 	log.AdvanceHighWatermark(200_000)
 	must(t, s.Directories[0].checkpoints.update(highWatermarks))
 
-	after := loadedWith(t, mem.Crash(rand.New(firstChoice{})), "2", smallTopic(), "/a")
+	after := loadedWith(t, mem.Crash(rand.New(vfstest.KeepsNothing{})), "2", smallTopic(), "/a")
 	defer stop(t, after)
 	if got := evidenceOf(after, smallTopic()); got != mayHaveLostAny {
 		t.Errorf("the evidence is %+v, want %+v", got, mayHaveLostAny)

@@ -19,15 +19,11 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/report/sharestatus"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // notDurable lets a power failure take acknowledged records.
 var notDurable = simulator.Property("gracchus.durable", "false")
-
-// losesAll is a source of randomness with which a crash of a disk keeps nothing that was not synced.
-type losesAll struct{}
-
-func (losesAll) Uint64() uint64 { return 1 << 32 }
 
 // sync syncs all replicas of some topics.
 func (c *cluster) sync(topics ...string) {
@@ -46,7 +42,7 @@ func (c *cluster) sync(topics ...string) {
 // losePower cuts the power of all brokers, and starts them again.
 func (c *cluster) losePower() {
 	for _, n := range c.Nodes {
-		n.PowerOff(rand.New(losesAll{}))
+		n.PowerOff(rand.New(vfstest.KeepsNothing{}))
 	}
 	for _, n := range c.Nodes {
 		n.Start()
